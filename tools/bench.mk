@@ -48,7 +48,7 @@ bench-app: build bin/gopush-release bin/appload ## Measure the load of an app wi
 	bin/appload -gopush bin/gopush-release,bin/gopush $(ARGS)
 
 bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, as in the README (about 2 minutes)
-	bin/appload -stores pebble -peers centrifuge,nchan,mosquitto -in-flight 16 -rows 'broadcast|private|reconnect' $(ARGS) compare:4000:5
+	bin/appload -stores pebble -peers centrifuge,nchan,mosquitto -in-flight 16 -rows 'broadcast|private|reconnect' $(ARGS) compare:3000:5
 
 bench-render: bin/peers ## Write the tables and plots of the benchmarks from bench/results
 	bin/peers render

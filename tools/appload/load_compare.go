@@ -37,7 +37,7 @@ func runCompare(r *rig, clients, rounds int) {
 		r.note("%s has %.1f MB resident without clients", s.name, residentMB(s.pid))
 		for i := range clients {
 			s.subscribers = append(s.subscribers, &subscriber{
-				rig: r, user: r.user(i), keys: []string{r.inbox(i), news, live},
+				rig: r, subject: s, user: r.user(i), keys: []string{r.inbox(i), news, live},
 				positions: map[string]publication{}, arrived: make(chan struct{}, 1), leave: func() {},
 			})
 		}
@@ -60,7 +60,7 @@ func runCompare(r *rig, clients, rounds int) {
 	c.takeTurns("reconnect", some, func(s *subject) { c.reconnect(s, s.subscribers[:some]) })
 
 	for _, s := range c.subjects {
-		r.note("%s has had %s MB resident", s.name, medianAndRange(c.resident[s]))
+		r.note("%s has had %s MB resident, and has ended %d subscriptions", s.name, medianAndRange(c.resident[s]), s.resubscribes.Load())
 		for _, sub := range s.subscribers {
 			sub.leave()
 			if len(sub.arrived) > 0 {

@@ -34,10 +34,14 @@ type reply struct {
 	ID        int64
 	Error     any
 	Connect   struct{ Subs map[string]publication }
-	Subscribe publication
-	Push      struct {
-		Channel string
-		Pub     publication
+	Subscribe struct {
+		publication
+		Publications []publication
+	}
+	Push struct {
+		Channel     string
+		Unsubscribe any
+		Pub         publication
 	}
 	RPC struct {
 		Data struct {

@@ -10,15 +10,17 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 )
 
 // A subject is a running server in a comparison: the rig's first node, or a peer.
 type subject struct {
-	name        string
-	pid         int
-	isGopush    bool
-	subscribers []*subscriber
+	name         string
+	pid          int
+	isGopush     bool
+	subscribers  []*subscriber
+	resubscribes atomic.Int64
 
 	// connect returns when the subscriber has all its subscriptions.
 	connect func(*subscriber) error
@@ -29,7 +31,7 @@ func (r *rig) nodeSubject() *subject {
 	n := r.cluster[0]
 	return &subject{
 		name: "gopush", pid: n.pid, isGopush: true,
-		connect: func(s *subscriber) error { return s.connectSDK(n.public, true) },
+		connect: func(s *subscriber) error { return s.connectSDK(n.public) },
 		publish: r.httpPublisher("http://" + n.admin + "/v1/push/%s?wake_after=0"),
 	}
 }
@@ -74,7 +76,7 @@ func (r *rig) startCentrifuge(s *subject, public string) {
 	var admin string
 	_, err = fmt.Fscanf(bufio.NewReader(out), "admin %s", &admin)
 	r.check(err)
-	s.connect = func(s *subscriber) error { return s.connectSDK(public, false) }
+	s.connect = func(s *subscriber) error { return s.connectSDK(public) }
 	s.publish = r.httpPublisher("http://" + admin + "/push/%s?expire=3600")
 }
 

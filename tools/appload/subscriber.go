@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 // The rig fails if a server disconnects it.
 type subscriber struct {
 	rig       *rig
+	subject   *subject
 	user      string
 	keys      []string               // the first is the user's own key
 	positions map[string]publication // by key; owned by the goroutine that reads
@@ -43,7 +45,7 @@ func (s *subscriber) keepReading(read, closeConn func() error) {
 		for ctx.Err() == nil {
 			err := read()
 			if err != nil && ctx.Err() == nil {
-				s.rig.fail(fmt.Errorf("the subscriber %s: %w", s.user, err))
+				s.rig.fail(fmt.Errorf("the subscriber %s of %s: %w", s.user, s.subject.name, err))
 			}
 		}
 	}()
@@ -53,7 +55,7 @@ func (s *subscriber) onMessage() {
 	select {
 	case s.arrived <- struct{}{}:
 	default:
-		s.rig.fail(fmt.Errorf("%s has got too many messages", s.user))
+		s.rig.fail(fmt.Errorf("%s has sent %s too many messages", s.subject.name, s.user))
 	}
 }
 
@@ -62,13 +64,13 @@ func (s *subscriber) awaitMessage() {
 	case <-s.arrived:
 	case <-s.rig.ctx.Done():
 	case <-time.After(time.Minute):
-		s.rig.fail(fmt.Errorf("a message for %s has not arrived", s.user))
+		s.rig.fail(fmt.Errorf("a message of %s for %s has not arrived", s.subject.name, s.user))
 	}
 }
 
-// connectSDK connects and resumes as a Centrifuge SDK does. The argument hasPersonalKey means that
-// the server itself subscribes the client to the user's own key.
-func (s *subscriber) connectSDK(address string, hasPersonalKey bool) error {
+// connectSDK connects and resumes as a Centrifuge SDK does. A node subscribes the client to the
+// user's own key without a command.
+func (s *subscriber) connectSDK(address string) error {
 	socket, err := s.rig.dial(s.rig.ctx, address+sdkPath)
 	if err != nil {
 		return err
@@ -76,12 +78,15 @@ func (s *subscriber) connectSDK(address string, hasPersonalKey bool) error {
 	conn := socket.conn
 
 	keys, personal := s.keys, ""
-	if hasPersonalKey {
+	if s.subject.isGopush {
 		keys, personal = keys[1:], fmt.Sprintf(`,"subs":{%q:{%s}}`, keys[0], s.resumeFields(keys[0]))
 	}
 	commands := fmt.Appendf(nil, `{"connect":{"token":%q,"name":"js"%s},"id":1}`, s.rig.signToken(s.user), personal)
-	for i, key := range keys {
-		commands = fmt.Appendf(commands, "\n"+`{"subscribe":{"channel":%q,%s},"id":%d}`, key, s.resumeFields(key), i+2)
+	subscribe := func(key string) []byte {
+		return fmt.Appendf(nil, `{"subscribe":{"channel":%q,%s},"id":%d}`, key, s.resumeFields(key), 2+slices.Index(keys, key))
+	}
+	for _, key := range keys {
+		commands = append(append(commands, '\n'), subscribe(key)...)
 	}
 
 	unanswered := 1 + len(keys)
@@ -100,11 +105,18 @@ func (s *subscriber) connectSDK(address string, hasPersonalKey bool) error {
 				s.positions[s.keys[0]] = got.Connect.Subs[s.keys[0]]
 				unanswered--
 			case got.ID > 1:
-				s.positions[keys[got.ID-2]] = got.Subscribe
+				key := keys[got.ID-2]
+				s.positions[key] = got.Subscribe.publication
+				for _, missed := range got.Subscribe.Publications {
+					s.onPublication(key, missed)
+				}
 				unanswered--
+			case got.Push.Unsubscribe != nil && !s.subject.isGopush:
+				// The Centrifuge library ends a subscription whose position it doubts.
+				s.subject.resubscribes.Add(1)
+				conn.Write(context.Background(), websocket.MessageText, subscribe(got.Push.Channel))
 			case got.Push.Pub.Offset > 0:
-				s.positions[got.Push.Channel] = publication{got.Push.Pub.Offset, s.positions[got.Push.Channel].Epoch}
-				s.onMessage()
+				s.onPublication(got.Push.Channel, got.Push.Pub)
 			case bytes.HasPrefix(line, []byte("{}")):
 				conn.Write(context.Background(), websocket.MessageText, line) // The next read reports errors.
 			}
@@ -119,6 +131,11 @@ func (s *subscriber) connectSDK(address string, hasPersonalKey bool) error {
 	}
 	s.keepReading(read, conn.CloseNow)
 	return err
+}
+
+func (s *subscriber) onPublication(key string, p publication) {
+	s.positions[key] = publication{p.Offset, s.positions[key].Epoch}
+	s.onMessage()
 }
 
 func (s *subscriber) resumeFields(key string) string {
