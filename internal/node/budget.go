@@ -51,7 +51,8 @@ func availableMemory() int64 {
 const minMemoryBudget = 16 << 20
 
 // These are the approximate bytes of an idle connection, including the kernel's 4 KB for the
-// socket. They do not count towards max_memory_bytes.
+// socket. They do not count towards max_memory_bytes. Garbage adds about a third while the buffers
+// leave room for it; see garbageLimiter.
 const (
 	idleConnMemory    = 5 << 10
 	idleTLSConnMemory = 12 << 10

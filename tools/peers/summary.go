@@ -38,7 +38,7 @@ func summaryRows() []summaryRow {
 		{"Private messages during broadcasts", "crowd-broadcast", p99Latency, gopushTwoThreads, nchanByThreads()},
 		{"Private messages while 10,000 clients connect", "crowd-connect", p99Latency, gopushTwoThreads, nchanByThreads()},
 		{"Private messages during 3,000 TLS handshakes", "crowd-tls", p99Latency, gopushTwoThreads, nchanByThreads()},
-		{"A million keys stored in Redis", "keys-million", pushRate, gopush, sdk},
+		{"A million keys in a local Redis, 64 pushes in flight", "keys-million", pushRate, gopush, sdk},
 		{"A single push stored in PostgreSQL", "keys-single-postgres", singleReply, gopush, []subject{insertPlusUnstored}},
 		{"4,000 Centrifuge clients resume from Redis", "keys-resume", resumeSeconds, gopush, sdk},
 		{"`XADD` on disk, 1 push in flight", "redis-disk-1", pushRate, gopushStreams, streams},
