@@ -107,9 +107,10 @@ func (c *Channel) noteEarlyResume(last int64) {
 }
 
 // isAfterEarlyResume reports whether the message with the given ID was stored after a client had
-// read the store; see noteEarlyResume. The caller holds the bucket's lock.
+// read the store; see noteEarlyResume. The client's read may also have loaded the channel during
+// the channel's own read. The caller holds the bucket's lock.
 func (c *Channel) isAfterEarlyResume(id int64) bool {
-	return c.state&(resumedEarly|loaded) == resumedEarly && id > c.lastStored
+	return c.state&(resumedEarly|loaded) != 0 && id > c.lastStored
 }
 
 // readMissed emits the key's stored messages whose IDs are above the argument "from". Either

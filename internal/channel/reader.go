@@ -164,7 +164,7 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	case c.isUnused() && h.clock.hasOtherWriters():
 	case c.state&needsSync == 0 && (!h.clock.hasOtherWriters() || stored <= c.highWater):
 		c.markLoaded(stored)
-	case c.state&(needsSync|relayed) == needsSync && stored < c.highWater:
+	case c.state&needsSync != 0 && stored < c.highWater:
 		c.noteEarlyResume(stored)
 	}
 	// Do not raise the result "upTo" to bucket.lastID, the last ID that the bucket has assigned to
@@ -236,8 +236,13 @@ func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	if c == nil || c.highWater != upTo || c.state&loaded != 0 {
 		return c == nil
 	}
-	c.lastStored = last
-	c.state |= loaded
+
+	if c.state&resumedEarly != 0 {
+		c.noteEarlyResume(last) // An earlier client may have seen fewer messages.
+	} else {
+		c.lastStored = last
+		c.state |= loaded
+	}
 	return true
 }
 

@@ -274,3 +274,44 @@ func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 		t.Errorf("resumed after 0: %+v; message %d was deleted, want a gap", page, r.ID)
 	}
 }
+
+// A client resumes at a relay whose owner has crashed, while the relay's own first read of the
+// store fails. Then a delayed append of the owner adds a message below the relay's start ID. The
+// client must be disconnected, even if a second client has read the store after that append.
+func TestClientResumedAtSyncingRelayLearnsOfLateAppend(t *testing.T) {
+	t.Parallel()
+	for name, hasSecondClient := range map[string]bool{"one client": false, "two clients": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &lateAppendStore{faultyStore: newFaultyStore()}
+				owner, _ := openOwner(t, s, "a")
+				first := publish(t, owner, push("k", "1", time.Hour))[0].ID
+				pushWithUnknownOutcome(t, owner, time.Hour)
+				time.Sleep(time.Minute)
+
+				relay, sinks := openHub(t, s, 1, func(c *channel.Config) {
+					c.Node, c.StoreTimeout, c.Owns = "b", time.Second, func(string) bool { return false }
+				})
+				s.failRange.Store(true)
+				relay.StartRelay("k")
+				relay.Resync("k")
+				synctest.Wait()
+				_, _, start := subscribe(t, relay, sinks[0], "k", 1)
+				checkResumeIsEmpty(t, relay, first)
+
+				if err := s.applyDelayed(t); err != nil {
+					t.Fatal(err)
+				}
+				if hasSecondClient {
+					relay.BeginFeed("k", start)
+					checkResumeIsEmpty(t, relay, start)
+				}
+				s.failRange.Store(false)
+				time.Sleep(time.Minute)
+				if relay.Stats.GapDisconnects.Load() == 0 {
+					t.Error("the client has skipped the late message")
+				}
+			})
+		})
+	}
+}
