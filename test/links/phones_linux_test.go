@@ -86,7 +86,7 @@ func startCell(t *testing.T, kind string, hasTLS bool) cell {
 	}
 	program := link.Server.Command("env", "GOMEMLIMIT=64MiB", cmp.Or(*otherBinary, testkit.BinaryPath())).Args
 	n := testkit.StartNodeWith(t, t.TempDir(), program, "--public", public, "--public-without-auth", "--store", "memory",
-		"--first-packet-timeout", "1m")
+		"--first-packet-timeout", patience.String())
 	s.pid, s.admin = n.Cmd.Process.Pid, n.AdminURL("")
 	s.backend = &http.Client{Transport: &http.Transport{DialContext: link.Server.DialContext}}
 	return cell{s}
