@@ -21,8 +21,9 @@ const (
 	// acknowledges a broadcast, it thus delays neither reads nor new subscribers. The first byte keeps
 	// the name apart from keys.
 	receiptQueue = "\x00receipts"
-	// maxReceiptWait is long, because a refusal only makes a device send its receipt again.
-	maxReceiptWait = 30 * time.Second
+	// maxReceiptWait is long, because a refusal only makes a device send its receipt again. The
+	// queue predicts the wait from its last second, which is slow while a burst is still arriving.
+	maxReceiptWait = 5 * time.Minute
 )
 
 // Acknowledge moves the position of a device to id, with the credential of the client's only
