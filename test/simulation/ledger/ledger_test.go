@@ -8,8 +8,8 @@ import (
 	"gopush/test/simulation/ledger"
 )
 
-// play performs the steps of a script on a key with one client: "p" is a stored push, "s" the
-// subscription, "g" a gap notice, and a digit the delivery of that push.
+// play performs the steps of a script on a key with one client: "p" is a stored push, "u" an
+// unstored one, "s" the subscription, "g" a gap notice, and a digit the delivery of that push.
 func play(script string) (*ledger.Key, *ledger.View) {
 	k := new(ledger.Key)
 	v := k.NewView("client")
@@ -18,6 +18,8 @@ func play(script string) (*ledger.Key, *ledger.View) {
 		case 'p':
 			p := k.BeginPush()
 			p.StoredIDs = []int64{int64(100 + p.Number)}
+		case 'u':
+			k.BeginPush().IsUnstored = true
 		case 's':
 			v.Subscribe()
 		case 'g':
@@ -35,6 +37,8 @@ func TestDeliveriesAreChecked(t *testing.T) {
 		"sppp012": "<nil>",
 		"pspp12":  "<nil>",
 		"sppp0g2": "<nil>",
+		"suppg02": "<nil>",
+		"sugpp02": "silent gap",
 		"sppp02":  "silent gap",
 		"spsp1":   "silent gap",
 		"ppps02":  "silent gap",

@@ -21,8 +21,8 @@ type delivery struct {
 	number int
 }
 
-// A gap is a gap notice. It covers the messages between the deliveries before and after it, if
-// their pushes had begun.
+// A gap is a gap notice. It covers the messages between the delivery before it and the next
+// delivery of a stored message, if their pushes had begun.
 type gap struct{ deliveries, pushes int }
 
 // NewView adds the view of a client that has not subscribed yet.
@@ -68,8 +68,14 @@ func (v *View) findMissing(p *Push) (place int, isMissing bool) {
 	}
 
 	isOwed := p.Number >= v.firstOwed || place > 0
-	isReported := slices.ContainsFunc(v.gaps, func(g gap) bool { return g.deliveries == place && p.Number < g.pushes })
+	isReported := slices.ContainsFunc(v.gaps, func(g gap) bool {
+		return p.Number < g.pushes && g.deliveries <= place && !slices.ContainsFunc(v.deliveries[g.deliveries:place], v.isStored)
+	})
 	return place, isOwed && !isReported
+}
+
+func (v *View) isStored(d delivery) bool {
+	return d.number >= len(v.key.Pushes) || !v.key.Pushes[d.number].IsUnstored
 }
 
 func (v *View) check() error {
