@@ -225,8 +225,13 @@ func (e *emitter) restartEstimatedFeeds(c *Channel) (touched SinkSet) {
 // up to m.ID have already been emitted. The caller holds the bucket's lock.
 func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet) {
 	if m.ID <= c.highWater {
+		if m.Stored() && c.mayHaveSkipped(m.ID) {
+			c.lastStored = m.ID
+			return e.disconnectForGap(c)
+		}
 		return 0
 	}
+
 	// m.Prev is the ID of the stored message before m. If it is higher than the last ID that the
 	// channel has sent to subscribers or knows to be stored, the subscribers have missed that
 	// message. This happens, for example, if the missed message reached the store only after this

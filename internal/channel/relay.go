@@ -167,7 +167,12 @@ func (h *Hub) BeginFeed(key string, upTo int64) {
 		at.bucket.mu.Unlock()
 		return
 	}
+
 	c.state |= feedRestarted
+	// A feed normally begins at the high-water mark itself, which says nothing about the store.
+	if upTo != c.highWater && c.mayHaveSkipped(upTo) {
+		h.loader.requestSync(c)
+	}
 	switch {
 	case c.state&positioned == 0:
 		h.relays.setPosition(h, c, upTo)
@@ -176,6 +181,14 @@ func (h *Hub) BeginFeed(key string, upTo int64) {
 	}
 	at.bucket.mu.Unlock()
 	h.loader.queue.wake()
+}
+
+// mayHaveSkipped reports whether the clients of the relay c may lack a stored message with the
+// given ID, although c.highWater has passed that ID. This happens if an append arrives late, after
+// the clients have read the store. The caller holds the bucket's lock.
+func (c *Channel) mayHaveSkipped(id int64) bool {
+	hasReaders := c.state&(loaded|resumedEarly) != 0 || c.hasBlockingReads()
+	return hasReaders && c.lastStored < id && id <= c.highWater
 }
 
 // Feed passes the message m, which this node has received from the key's owner, to this node's

@@ -315,3 +315,42 @@ func TestClientResumedAtSyncingRelayLearnsOfLateAppend(t *testing.T) {
 		})
 	}
 }
+
+// A relay's high-water mark is above the ID of a delayed append. The owner finds that message, and
+// either sends it or begins its feed there. The relay must not take it for one that it has emitted.
+func TestRelayNoticesLateAppendBelowItsHighWater(t *testing.T) {
+	t.Parallel()
+	for name, report := range map[string]func(*channel.Hub, *message.Message){
+		"in the feed":     func(h *channel.Hub, m *message.Message) { h.Flush(h.Feed(m)) },
+		"before the feed": func(h *channel.Hub, m *message.Message) { h.BeginFeed("k", m.ID) },
+	} {
+		for client, resumes := range map[string]bool{"subscriber": true, "blocking read": false} {
+			t.Run(name+", "+client, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					s := newFaultyStore()
+					late := message.Message{Key: "k", ID: message.IDAt(time.Now()), Expires: time.Now().Add(time.Hour)}
+					time.Sleep(time.Minute)
+
+					relay, sinks := openHub(t, s, 1, func(c *channel.Config) { c.Owns = func(string) bool { return false } })
+					relay.StartRelay("k")
+					relay.BeginFeed("k", message.IDAt(time.Now()))
+					if resumes {
+						subscribe(t, relay, sinks[0], "k", 1)
+						checkResumeIsEmpty(t, relay, 0)
+					} else {
+						follow(t, relay, sinks[0], "k", 1)
+					}
+
+					if err := s.Append(t.Context(), []store.Entry{{Message: late}})[0]; err != nil {
+						t.Fatal(err)
+					}
+					report(relay, &late)
+					time.Sleep(time.Minute)
+					if relay.Stats.GapDisconnects.Load() == 0 && sinks[0].wakeUps.Load() == 0 {
+						t.Error("the client was not asked to read the store again")
+					}
+				})
+			})
+		}
+	}
+}
