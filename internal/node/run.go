@@ -3,10 +3,9 @@ package node
 import (
 	"context"
 	"errors"
+	"net/http"
 	"sync"
 	"time"
-
-	"gopush/internal/protocol/gopushcluster/legacyrpc"
 )
 
 // Run serves until ctx ends, and then shuts the node down. It first drains the node, which keeps
@@ -47,15 +46,12 @@ func (n *Node) Run(ctx context.Context) error {
 	n.gateway.StopAccepting()
 	// Give requests only half of the timeout, so that there is time to disconnect the remaining
 	// clients even if a request hangs.
-	hasFinished := n.finishRequests(deadline, timeout/2)
+	n.finishRequests(deadline, timeout/2)
 	n.gateway.DisconnectAll(deadline)
 	stopGateway()
 	gateway.Wait()
 	servers.Wait()
-	// An unfinished request may still change the store, and its notice would then be lost.
-	if hasFinished {
-		n.sendLastNotices(ctx, timeout/4)
-	}
+	n.sendLastNotices(ctx, timeout/4)
 	endLease()
 	stopCluster()
 	cluster.Wait()
@@ -65,12 +61,11 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 // finishRequests waits for the requests in progress, both in the event loops and in net/http. After
-// timeout, it closes the connections of unfinished requests. It reports whether all have finished.
-func (n *Node) finishRequests(ctx context.Context, timeout time.Duration) bool {
+// timeout, it closes the connections of unfinished requests.
+func (n *Node) finishRequests(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var wg sync.WaitGroup
-	wg.Go(func() { n.gateway.EndPushes(ctx) })
 	for _, s := range n.http {
 		wg.Go(func() {
 			if s.Shutdown(ctx) != nil {
@@ -78,15 +73,37 @@ func (n *Node) finishRequests(ctx context.Context, timeout time.Duration) bool {
 			}
 		})
 	}
+
+	// The other requests continue after the timeout, so their notices then stay pending.
+	finish := func(wait func(context.Context)) {
+		n.notices.AddPending(1)
+		wait(ctx)
+		if ctx.Err() == nil {
+			n.notices.AddPending(-1)
+		}
+	}
+	wg.Go(func() { finish(n.gateway.EndPushes) })
 	if n.rpc != nil {
-		wg.Go(func() { closeRPC(ctx, n.rpc) })
+		wg.Go(func() { finish(n.closeRPC) })
 	}
 	wg.Wait()
-	return ctx.Err() == nil
+}
+
+// withPendingNotice makes sendLastNotices wait for the calls of a handler. A request may still
+// cause a notice after its connection has been closed.
+func (n *Node) withPendingNotice(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		n.notices.AddPending(1)
+		defer n.notices.AddPending(-1)
+		next.ServeHTTP(w, r)
+	})
 }
 
 // sendLastNotices keeps the end of this process from reloading the pages of the other nodes. It has
 // a timeout of its own, because a client that does not read can use up shutdown_timeout.
+//
+// It does not wait for a job that the node began as the leader and that has outlasted the drain.
+// Jobs rarely delete a message that a page shows, and that page then keeps it until its next load.
 func (n *Node) sendLastNotices(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
@@ -95,10 +112,10 @@ func (n *Node) sendLastNotices(ctx context.Context, timeout time.Duration) {
 
 // closeRPC closes the net/rpc connections. It stops waiting when ctx ends; the remaining calls
 // finish on their own.
-func closeRPC(ctx context.Context, server *legacyrpc.Server) {
+func (n *Node) closeRPC(ctx context.Context) {
 	done := make(chan struct{})
 	go func() {
-		server.Close()
+		n.rpc.Close()
 		close(done)
 	}()
 	select {

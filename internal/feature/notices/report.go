@@ -57,12 +57,13 @@ func (s *Service) sendReports(ctx context.Context, isLast bool) {
 	wg.Wait()
 }
 
-// AddPending changes the number of notices that wait in the queues of other packages. A caller
-// adds a notice before it queues it, and subtracts it after Send or ReloadRemote has returned.
+// AddPending changes the number of notices that wait in the queues of other packages, or that
+// requests in progress may cause. A queue adds a notice before it accepts it, and subtracts it
+// after Send or ReloadRemote has returned.
 func (s *Service) AddPending(delta int) { s.pending.Add(int64(delta)) }
 
 // Leave waits until no notice is pending, and tells the other nodes so. The end of this process
-// then reloads no page, unless ctx ends first. Call Leave after the last request has finished,
+// then reloads no page, unless ctx ends first. Call Leave when no further request can begin,
 // while the links are still up.
 func (s *Service) Leave(ctx context.Context) {
 	if peers.IsSingle(s.nodes) {
