@@ -136,7 +136,7 @@ func (a *admission) checkAdmission(ctx context.Context, waited time.Duration, on
 	a.voters.updateLastRefusal()
 	beats := int(waited / a.beat)
 	if reason = decideAdmission(a.name, false, others); reason != nil {
-		return reason, beats >= startTogetherBeats || slices.ContainsFunc(others, func(o vote) bool { return o.joined && o.status == voteRefuse })
+		return reason, beats >= beatsBeforeRejection(reason, others)
 	}
 	if reason, decided = a.topology.list.checkSameRing(others, beats); reason != nil || !decided {
 		return reason, decided

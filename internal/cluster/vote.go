@@ -66,6 +66,19 @@ func decideAdmission(self string, joined bool, others []vote) error {
 	return checkReachability(others)
 }
 
+// beatsBeforeRejection returns for how many heartbeat intervals a joining node keeps asking before
+// it acts on a reason that decideAdmission has returned.
+func beatsBeforeRejection(reason error, others []vote) int {
+	isOwnerRefusing := func(o vote) bool { return o.joined && o.status == voteRefuse }
+	switch {
+	case slices.ContainsFunc(others, isOwnerRefusing):
+		return 0
+	case errors.Is(reason, link.ErrNotLinkedYet):
+		return silentBeats
+	}
+	return startTogetherBeats
+}
+
 // eligibleVotes returns the votes that count for admission. If this node or any responding node
 // owns keys, only the votes of nodes that own keys count. Otherwise all votes count.
 func eligibleVotes(joined bool, others []vote) (all []vote) {

@@ -89,3 +89,22 @@ func TestAdmissionDecisionsAgree(t *testing.T) {
 		}
 	}
 }
+
+// Nodes that start together find each other only after about one heartbeat interval.
+func TestJoiningNodeWaitsForItsFirstAttemptToLink(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		vote  vote
+		beats int
+	}{
+		{vote{status: voteNoOutboundRoute, reason: link.ErrNotLinkedYet}, silentBeats},
+		{vote{status: voteNoOutboundRoute, reason: errors.New("no route")}, startTogetherBeats},
+		{vote{status: voteRefuse, joined: true, reason: link.ErrDiffers}, 0},
+	} {
+		others := []vote{test.vote, test.vote}
+		reason := decideAdmission("n1", false, others)
+		if got := beatsBeforeRejection(reason, others); got != test.beats {
+			t.Errorf("with the reason %q, the node waits for %d beats, want %d", reason, got, test.beats)
+		}
+	}
+}

@@ -51,7 +51,8 @@ type Link struct {
 }
 
 var (
-	errNotLinkedYet = errors.New("not linked yet")
+	// ErrNotLinkedYet means that the first attempt to reach a peer is still in progress.
+	ErrNotLinkedYet = errors.New("not linked yet")
 	errAddrsChanged = errors.New("its addresses have changed")
 
 	// ErrRemoved means that a link is down because the peer has disappeared from the cluster's
@@ -62,7 +63,7 @@ var (
 func newLink(ls *Links, name string) *Link {
 	return &Link{
 		name: name, links: ls, changed: make(chan struct{}, 1), redial: make(chan struct{}, 1), feeds: make(chan struct{}, maxFeeds),
-		err: errNotLinkedYet, liveness: liveness{downSince: time.Now()},
+		err: ErrNotLinkedYet, liveness: liveness{downSince: time.Now()},
 	}
 }
 
