@@ -169,7 +169,7 @@ type Config struct {
 	PostgresPassword       Secret `group:"postgres" name:"postgres.password" placeholder:"PASSWORD" help:"Password for PostgreSQL. It replaces a password in postgres.url."`
 	PostgresPasswordFile   string `group:"postgres" name:"postgres.password-file" placeholder:"FILE" help:"File that contains the value of postgres.password. The node reads the file again for each connection."`
 	PostgresSchema         string `group:"postgres" name:"postgres.schema" default:"gopush" help:"Schema that holds gopush's tables and functions, and nothing else. It must be the same on all nodes of a cluster."`
-	PostgresMaxConnections int    `group:"postgres" name:"postgres.max-connections" default:"16" min:"2" max:"1000" help:"Maximum number of connections that the node opens for storing and reading messages. It opens a few more for monitoring, the registry and the outbox."`
+	PostgresMaxConnections int    `group:"postgres" name:"postgres.max-connections" default:"0" min:"0" max:"1000" help:"Maximum number of connections that the node opens for storing and reading messages, at least 2. It opens a few more for monitoring, the registry and the outbox. 0 means 16, or fewer if the nodes would leave too few connections to your app."`
 	PostgresOutbox         bool   `group:"postgres" name:"postgres.outbox" help:"Push the messages that apps commit with SELECT gopush.push(key, payload) in the database at postgres.url. This works with every store."`
 
 	// Cluster: docs/operate/cluster.md.

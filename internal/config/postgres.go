@@ -63,4 +63,7 @@ func (c *Config) checkPostgres(add func(name, text string)) {
 	if err := pg.Schema(c.PostgresSchema).Check(); err != nil {
 		add("postgres.schema", err.Error())
 	}
+	if c.PostgresMaxConnections == 1 {
+		add("postgres.max_connections", "must be 2 or more, or 0 to let the node choose")
+	}
 }

@@ -22,6 +22,7 @@ func TestPostgresMistakes(t *testing.T) {
 		{[]string{store, url, "--redis.address=redis:6379", "--cluster.registry=store"}, "nothing would be kept"},
 		{[]string{store, url, "--postgres.schema=My-Schema"}, "lowercase letters"},
 		{[]string{store, url, "--postgres.schema=public"}, "a schema of its own"},
+		{[]string{store, url, "--postgres.max-connections=1"}, "2 or more"},
 		{[]string{store, url, "--postgres.password-file=missing"}, "postgres.password"},
 		{[]string{store, url + "?sslmode=always"}, "sslmode is invalid"},
 		{[]string{store, url + "?sslmode=verify-full&sslrootcert=missing.pem"}, "missing.pem"},

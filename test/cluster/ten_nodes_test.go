@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -13,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"gopush/internal/base/sleep"
-	"gopush/internal/store/pg"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 	"gopush/internal/testkit/testenv"
@@ -30,7 +28,7 @@ func TestDeployOfTenNodes(t *testing.T) {
 	t.Run("postgres", func(t *testing.T) {
 		cfg.Postgres = server.StartPostgres(t, "max_connections=100").Database
 		// Package testkit would choose a size, and the nodes reduce only the default.
-		cfg.Flags = append(cfg.Flags, "--postgres.max-connections", strconv.Itoa(pg.DefaultMaxConnections))
+		cfg.Flags = append(cfg.Flags, "--postgres.max-connections", "0")
 		c := testkit.NewCluster(t, cfg)
 		stopApp := startApp(t, cfg.Postgres)
 		defer stopApp()

@@ -164,7 +164,7 @@ func (db *DB) RegisterMetrics(reg prometheus.Registerer) {
 		}, func() float64 { return float64(db.Stats().InUse) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "gopush_postgres_connections_max",
-			Help: "The setting postgres.max_connections, or less if the server admits few connections.",
+			Help: "The setting postgres.max_connections, or the size that the node has chosen if that setting is 0.",
 		}, func() float64 { return float64(db.Stats().Max) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "gopush_postgres_connects_total",

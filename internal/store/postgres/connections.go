@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -10,7 +9,7 @@ import (
 )
 
 const (
-	// minPoolSize is the lowest value of the setting postgres.max_connections.
+	// minPoolSize is the lowest size that the setting postgres.max_connections allows.
 	minPoolSize = 2
 
 	connectionLimitSQL = `SELECT least(
@@ -33,19 +32,18 @@ func (c Config) extraConnections() int {
 func (c Config) fittingPoolSize(limit int) int { return limit/2 - c.extraConnections() }
 
 // poolSize returns the size of the pool for each of the nodes that share a server with the given
-// limit. More than two nodes leave a third of the connections to the app. Only the default size is
-// reduced, so an operator can still choose a larger pool.
+// limit. More than two nodes leave a third of the connections to the app. A size that the operator
+// has set is never reduced.
 func (c Config) poolSize(limit, nodes int) int {
-	size := cmp.Or(c.DB.MaxConnections, pg.DefaultMaxConnections)
-	if size != pg.DefaultMaxConnections {
-		return size
+	if c.DB.MaxConnections != 0 {
+		return c.DB.MaxConnections
 	}
 
 	share := c.fittingPoolSize(limit)
 	if nodes > 2 {
 		share = limit*2/3/nodes - c.extraConnections()
 	}
-	return min(size, max(share, minPoolSize))
+	return min(pg.DefaultMaxConnections, max(share, minPoolSize))
 }
 
 // ShareConnections fits the pool to the number of nodes that use the server, including this one. It

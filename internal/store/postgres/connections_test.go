@@ -22,8 +22,8 @@ func TestDefaultPoolLeavesRoomForASecondNode(t *testing.T) {
 		limit, setting, pool int
 		advice               string
 	}{
-		{10, pg.DefaultMaxConnections, 2, "raise the limit to at least 12"},
-		{15, pg.DefaultMaxConnections, 3, ""},
+		{10, 0, 2, "raise the limit to at least 12"},
+		{15, 0, 3, ""},
 		{15, 5, 5, "max_connections to at most 3"},
 	} {
 		db.Exec(fmt.Sprintf("ALTER ROLE %s CONNECTION LIMIT %d", role, c.limit))
@@ -62,7 +62,7 @@ func TestNodesShareTheConnectionsOfTheServer(t *testing.T) {
 	db.Exec("ALTER ROLE " + role + " CONNECTION LIMIT 97")
 
 	nodes := []int{3, 5, 10, 30, 4}
-	for setting, pools := range map[int][]int{pg.DefaultMaxConnections: {16, 9, 3, 2, 13}, 5: {5, 5, 5, 5, 5}} {
+	for setting, pools := range map[int][]int{0: {16, 9, 3, 2, 13}, 16: {16, 16, 16, 16, 16}} {
 		s, err := postgres.Open(postgres.Config{DB: pg.Config{URL: db.URLFor(role, "secret"), Schema: schema, MaxConnections: setting}})
 		if err != nil {
 			t.Fatal(err)
