@@ -38,6 +38,10 @@ func (c *Config) isInbox(key string) bool { return c.Access().Namespaces.For(key
 // renewalPeriod returns the age at which a position is written again when its client reconnects.
 // Positions and marks last that much longer than Limits.Keep, so a skipped write never makes them
 // expire early.
+//
+// Version 0.8.0 does not add this period. If such a node is the last to write a key into a user's
+// list of keys, a position can outlast that entry by less than the period. An erasure during that
+// time misses the position, which then expires by itself.
 func (c *Config) renewalPeriod() time.Duration { return min(c.Limits().Keep/90, 24*time.Hour) }
 
 // keep returns how long the position of a device lasts after it was written.
@@ -54,12 +58,22 @@ func (c *Config) keepOf(at slot) time.Duration {
 	return c.keepOfMarks(at.key)
 }
 
-// isStale reports whether a stored position is due for renewal. The positions of a recently erased
-// user always are, because only a write tells EraseUnused that the user has returned to a key.
-func (c *Config) isStale(at slot, r record) bool {
-	due := c.Now().Add(-c.renewalPeriod())
-	wasErased := c.ErasedAt != nil && c.ErasedAt(at.holder.User).After(due)
-	return wasErased || r.expires.Before(due.Add(c.keepOf(at)))
+// isStale reports whether a stored position is due for renewal. The map "owned" holds the stored
+// positions of the same user or token in the key, including this one.
+func (c *Config) isStale(at slot, owned map[message.Holder]record) bool {
+	now, period := c.Now(), c.renewalPeriod()
+
+	// Only a write tells EraseUnused that a recently erased user has returned to a key.
+	if c.ErasedAt != nil && c.ErasedAt(at.holder.User).After(now.Add(-period)) {
+		return true
+	}
+
+	// registry.limitDevices evicts the device that was written longest ago. Near that limit, the
+	// writes must therefore show which devices are in use.
+	if len(owned) > c.Limits().MaxDevices/2 {
+		period = min(period, time.Hour)
+	}
+	return owned[at.holder].expires.Before(now.Add(c.keepOf(at) - period))
 }
 
 // LongestKeep returns how long an unused position can last, unless messages extend its life.

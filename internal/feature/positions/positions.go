@@ -199,7 +199,7 @@ func (s *Service) Position(ctx context.Context, g grant.Grant, h message.Holder)
 		}
 	}
 	s.renew(at, owned)
-	if marker, ok := owned[at.owner()]; ok && s.mayHaveStaleMarks(slot{at.key, at.owner()}, marker) {
+	if s.mayHaveStaleMarks(slot{at.key, at.owner()}, owned) {
 		_, _ = s.Load(ctx, g, at.owner()) // This renews the marks, which can also be done later.
 	}
 	return current.id, nil
@@ -265,7 +265,7 @@ func (s *Service) load(ctx context.Context, at slot) (current position, owned ma
 // that was written recently, so that reconnecting rarely causes a write.
 func (s *Service) renew(at slot, owned map[message.Holder]record) {
 	for h, r := range owned {
-		if (h == at.holder || h.IsReadMarker()) && s.cfg.isStale(slot{at.key, h}, r) {
+		if (h == at.holder || h.IsReadMarker()) && s.cfg.isStale(slot{at.key, h}, owned) {
 			s.writer.add(slot{at.key, h}, r.position, renewal)
 		}
 	}
@@ -273,8 +273,12 @@ func (s *Service) renew(at slot, owned map[message.Holder]record) {
 
 // mayHaveStaleMarks reports whether the marks of a read marker may be due for renewal. If messages
 // have extended the marker's life, its expiry does not tell when it was last used.
-func (s *Service) mayHaveStaleMarks(at slot, marker record) bool {
-	return s.cfg.isStale(at, marker) || marker.expires.After(s.cfg.Now().Add(s.cfg.keepOf(at)+checkPeriod))
+func (s *Service) mayHaveStaleMarks(at slot, owned map[message.Holder]record) bool {
+	marker, isStored := owned[at.holder]
+	if !isStored {
+		return false
+	}
+	return s.cfg.isStale(at, owned) || marker.expires.After(s.cfg.Now().Add(s.cfg.keepOf(at)+checkPeriod))
 }
 
 // Sync returns when the positions that any node has accepted before the call are in the store. It

@@ -98,3 +98,34 @@ func TestReconnectsDisplaceNoReceipts(t *testing.T) {
 		t.Errorf("the position %d waits and %d were dropped, want 7 and 10", id, dropped)
 	}
 }
+
+func TestReconnectProtectsADeviceFromEviction(t *testing.T) {
+	forEachReconnect(t, func(f *fixture, h message.Holder, reconnect func()) {
+		if h.IsReadMarker() {
+			return // A read marker does not count as a device.
+		}
+		for _, name := range []string{"tab1", "tab2"} {
+			f.advance(time.Second)
+			f.expectPosition("k", device("ann", name), 0)
+		}
+
+		f.advance(time.Hour)
+		reconnect()
+		f.advance(time.Second)
+		f.expectPosition("k", device("ann", "tab3"), 0)
+		f.expectList("k", "ann/"+h.Device+"=1 ann/tab2=0 ann/tab3=0")
+	})
+}
+
+func TestRenewalKeepsTheTimeOfAReceipt(t *testing.T) {
+	forEachReconnect(t, func(f *fixture, _ message.Holder, reconnect func()) {
+		acknowledged := f.now()
+		f.advance(2 * f.service.cfg.renewalPeriod())
+		reconnect()
+
+		page, err := f.service.List(f.t.Context(), Query{Key: "k"})
+		if err != nil || len(page.Receipts) != 1 || !page.Receipts[0].Time.Equal(acknowledged) {
+			f.t.Errorf("List = %+v, %v; want one receipt from %v", page.Receipts, err, acknowledged)
+		}
+	})
+}

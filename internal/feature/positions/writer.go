@@ -253,7 +253,7 @@ func (w *writer) checkAndWrite(ctx context.Context, batch []*update) error {
 		spans[i].Set = keySet(u.key)
 		spans[i].From, spans[i].To = ownerRange(u.holder)
 	}
-	owned, err := w.cfg.Store.ReadItems(ctx, spans)
+	found, err := w.cfg.Store.ReadItems(ctx, spans)
 	if err != nil {
 		return err
 	}
@@ -262,11 +262,12 @@ func (w *writer) checkAndWrite(ctx context.Context, batch []*update) error {
 	var written, missing []int // indexes in batch
 	now := w.cfg.Now()
 	for i, u := range batch {
-		stored, isStored := recordsOf(owned[i])[u.holder]
+		owned := recordsOf(found[i])
+		stored, isStored := owned[u.holder]
 		switch {
 		case !isStored:
 			missing = append(missing, i)
-		case u.reason == receipt || u.id > stored.id || w.cfg.isStale(u.slot, stored):
+		case u.reason == receipt || u.id > stored.id || w.cfg.isStale(u.slot, owned):
 			items = w.registry.appendItems(items, u.slot, stored.merge(u.position), now)
 			written = append(written, i)
 		}
@@ -285,7 +286,7 @@ func (w *writer) checkAndWrite(ctx context.Context, batch []*update) error {
 
 	return parallel.Each(len(missing), maxStoreCalls, func(n int) error {
 		i := missing[n]
-		err := w.registry.register(ctx, batch[i].slot, batch[i].position, len(owned[i]) == 0)
+		err := w.registry.register(ctx, batch[i].slot, batch[i].position, len(found[i]) == 0)
 		if errors.Is(err, ErrNoRoom) {
 			w.stats.dropped.Add(1)
 			return nil
