@@ -50,12 +50,12 @@ func availableMemory() int64 {
 // minMemoryBudget is the lower bound of the default memory budget.
 const minMemoryBudget = 16 << 20
 
-// These are the approximate bytes of an idle connection, including the kernel's 4 KB for the
-// socket. They do not count towards max_memory_bytes. Garbage adds about a third while the buffers
-// leave room for it; see garbageLimiter.
+// These are the approximate bytes of a connection, including the kernel's 4 KB for the socket. They
+// do not count towards max_memory_bytes.
 const (
 	idleConnMemory    = 5 << 10
 	idleTLSConnMemory = 12 << 10
+	busyTLSConnMemory = 16 << 10 // includes garbage
 )
 
 // embeddedStoreMemory is what a busy node with the embedded store needs without any connections.
@@ -63,23 +63,32 @@ const (
 const embeddedStoreMemory = 96 << 20
 
 // affordableConnections returns how many idle connections fit into half of the available memory.
-// Their buffers may need the other half; see memoryDivisor.
+// Their buffers may need the other half; see memoryDivisor. On a small machine, the embedded store
+// leaves room for fewer.
 func affordableConnections(cfg *config.Config) int {
+	hasTLS := slices.ContainsFunc(cfg.Public, config.Address.TLS)
 	each := int64(idleConnMemory)
-	if slices.ContainsFunc(cfg.Public, config.Address.TLS) {
+	if hasTLS {
 		each = idleTLSConnMemory
 	}
 
-	memory := availableMemory() / 2
+	n := availableMemory() / 2 / each
 	if cfg.Store == "pebble" {
-		memory = min(memory, memoryBesideStore(cmp.Or(machineMemory(), assumedMemory)))
+		n = min(n, connectionsBesideStore(cmp.Or(machineMemory(), assumedMemory), hasTLS))
 	}
-	return int(memory / each)
+	return int(n)
 }
 
-// memoryBesideStore returns how much of a machine's or container's memory the embedded store leaves
-// for connections. Even the smallest node admits some, because its store may be nearly unused.
-func memoryBesideStore(total int64) int64 { return max(total-embeddedStoreMemory, total/8) }
+// connectionsBesideStore returns how many connections fit beside the embedded store into a machine
+// or container with the given memory. Even the smallest node admits some, because its store may be
+// nearly unused.
+func connectionsBesideStore(total int64, hasTLS bool) int64 {
+	rest := max(total-embeddedStoreMemory, total/8)
+	if hasTLS {
+		return rest / busyTLSConnMemory
+	}
+	return rest / idleConnMemory
+}
 
 const (
 	pressureGCPercent = 30

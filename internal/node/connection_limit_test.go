@@ -29,9 +29,18 @@ func TestDefaultConnectionLimitFitsTheMemory(t *testing.T) {
 
 func TestSmallContainerLeavesRoomForTheEmbeddedStore(t *testing.T) {
 	t.Parallel()
-	for total, want := range map[int64]int64{64: 8, 128: 32, 192: 96} {
-		if got := memoryBesideStore(total<<20) >> 20; got != want {
-			t.Errorf("of %d MiB, connections get %d, want %d", total, got, want)
+
+	// A busy node was measured with 109 MiB for 2,730 TLS clients, and with 187 MiB for 10,900. The
+	// kernel adds 4 KiB for each, and needs room for the program's code and for unread output.
+	const fixed, each, reserve = 83 << 20, 14 << 10, 16 << 20
+	for _, total := range []int64{128 << 20, 192 << 20, 256 << 20} {
+		n := connectionsBesideStore(total, true)
+		if used := fixed + n*each; used > total-reserve || used < total*3/4 {
+			t.Errorf("the %d clients that %d MiB admit need %d MiB", n, total>>20, used>>20)
 		}
+	}
+
+	if n := connectionsBesideStore(64<<20, false); n < 1000 {
+		t.Errorf("64 MiB admit only %d clients without TLS", n)
 	}
 }
