@@ -262,7 +262,7 @@ public final class Device {
 
   private static String readLine(DataInputStream in) throws IOException {
     StringBuilder line = new StringBuilder();
-    while (line.length() < 100) {
+    while (line.length() < 256) {
       char c = (char) in.readUnsignedByte();
       if (c == '\n') {
         return line.toString().trim();

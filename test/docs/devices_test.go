@@ -1,16 +1,20 @@
 package docs
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"gopush/internal/access/quota"
+	"gopush/internal/feature/positions"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/testenv"
 )
@@ -114,6 +118,43 @@ func TestDeviceExample(t *testing.T) {
 			t.Parallel()
 			test(t, newDeviceSite(t, programs))
 		})
+	}
+	t.Run("refused receipt", func(t *testing.T) {
+		t.Parallel()
+		testDeviceRepeatsRefusedReceipt(t, programs)
+	})
+}
+
+// The test plays a node whose store is full, which is the longest refusal.
+func testDeviceRepeatsRefusedReceipt(t *testing.T, programs string) {
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	device := exec.Command(testenv.Program(t, "java"), "-XX:TieredStopAtLevel=1", "-cp", programs, "Device", "http://"+ln.Addr().String(), "pump-7")
+	device.Dir, device.Env = t.TempDir(), append(os.Environ(), "GOPUSH_TOKEN=token")
+	testkit.StartProcess(t, device)
+
+	deadline := time.Now().Add(slowLinkWait)
+	_ = ln.SetDeadline(deadline)
+	conn, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(deadline)
+
+	fmt.Fprint(conn, "+h\r\n")
+	lines := bufio.NewScanner(conn)
+	for receipts := 0; receipts < 2; {
+		if !lines.Scan() {
+			t.Fatalf("the connection ends after %d receipts (%v), want 2", receipts, lines.Err())
+		}
+		if lines.Text() == "ack 0 main" {
+			receipts++
+			fmt.Fprintf(conn, "-k 0 unavailable save a position: %v: %v\r\n", positions.ErrNoRoom, quota.ErrShare)
+		}
 	}
 }
 
