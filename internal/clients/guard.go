@@ -109,6 +109,7 @@ func (g *Guard) Authorize(ctx context.Context, key, token string) (message.Verif
 // verifyToken is like Authorize, but also accepts a connection token that lists the key. It puts the
 // result into c, and returns the options that useConnection returns.
 func (g *Guard) verifyToken(ctx context.Context, c *grant.Claim, token string) (_ auth.Options, err error) {
+	var cause error // why token does not open the key as a connection token, if that is known
 	if g.IsConnectionToken(token) {
 		connection, err := g.JWT.Connection(ctx, token)
 		identified := *c
@@ -123,10 +124,18 @@ func (g *Guard) verifyToken(ctx context.Context, c *grant.Claim, token string) (
 		if errors.Is(err, auth.ErrExpired) && !g.Allows(c.Key, message.VerifiedToken{}) {
 			return auth.Options{}, err
 		}
+
+		cause = err
+		if err == nil && len(connection.Channels) > 0 && !identified.IsListed {
+			cause = auth.ErrNotListed
+		}
 	}
 
 	c.IsListed = false
 	c.Pass, err = g.Authorize(ctx, c.Key, token)
+	if cause != nil && errors.Is(err, message.ErrToken) {
+		return auth.Options{}, cause // Authorize may only have found that it is no subscription token.
+	}
 	g.readOverride(c, token)
 	return auth.Options{}, err
 }

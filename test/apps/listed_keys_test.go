@@ -2,6 +2,7 @@ package apps
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"gopush/internal/testkit"
@@ -43,5 +44,20 @@ func TestListedKeyResumesOnlyLikeServerSideSubscription(t *testing.T) {
 		c := n.DialPublic()
 		c.Send(testkit.EncodeCommand("sub", key, "60", token, "1", "0"))
 		c.Expect(want)
+	}
+}
+
+// A connection token is also tried as a subscription token, which must not hide the real cause.
+func TestRefusalOfConnectionTokenNamesItsCause(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, userNodeFlags("--auth", "token", "--subscription-jwt.hmac-secret", "other-"+testkit.JWTSecret)...)
+	for claims, want := range map[string]string{
+		`{"sub":"7","channels":["paris"]}`:                   "does not list this key",
+		`{"sub":"7","channels":["berlin"],"nbf":4000000000}`: "not valid yet",
+	} {
+		got := testkit.DoHTTP(t, "GET", n.PublicURL("/v1/ack/berlin?token="+sdkToken(t, claims)), "")
+		if got.Status != 403 || !strings.Contains(got.Body, want) {
+			t.Errorf("the token %s gets %d %s, want 403 with %q", claims, got.Status, got.Body, want)
+		}
 	}
 }

@@ -24,6 +24,7 @@ var (
 	ErrTooEarly    = withDetail(message.ErrToken, "it is not valid yet")
 	ErrKind        = withDetail(message.ErrToken, "it is the wrong kind of token")
 	ErrOtherKey    = withDetail(message.ErrToken, "it is for another key")
+	ErrNotListed   = withDetail(ErrOtherKey, "its claim channels or subs does not list this key")
 	ErrNoUser      = withDetail(message.ErrToken, "it names no user, and jwt.require_user is set")
 	ErrOtherClient = withDetail(message.ErrToken, "its claim client names another connection")
 	ErrOtherUser   = message.ErrOtherUser
