@@ -135,7 +135,7 @@ func (e *explanation) printReceipts(out, errs io.Writer) error {
 	if err := printTable(out, []string{"USER", "DEVICE", "STATE", "LAST CONFIRMED"}, rows); err != nil || !e.MoreReceipts {
 		return err
 	}
-	return printIncompleteNote(errs, nil, "more", "name a user with --user")
+	return printIncompleteNote(errs, nil, "more", "name a user with --user, or list all with gopush receipts")
 }
 
 // repeatsOnlyDevice reports whether r is the receipt of a user or token that has one device, with

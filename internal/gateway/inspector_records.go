@@ -239,6 +239,10 @@ func (ins *inspector) currentRecord(l *loop, c *conn, key string) records.Record
 		Began: l.start.Add(time.Duration(c.connectedAt) * tick).UTC(), After: records.AfterUnknown, Skipped: c.reportFlags&hasSkipped != 0,
 	}
 	r.Unsent, r.Unacknowledged = ins.bytesInTransit(l, c, 0)
+	if r.Proxied {
+		r.Silent = Session{l, c}.Idle()
+	}
+
 	// The subscription may have ended since the scan found c.
 	if s := l.subs.ByName(c, subscriptionName{name: key}); s != nil {
 		r.HasFilter = l.views.FilterOf(c, s.ref) != nil

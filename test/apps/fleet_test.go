@@ -190,6 +190,9 @@ func testFleetWithNewToken(t *testing.T, n *testkit.Node, steady, other *pump) {
 }
 
 func testFleetWithStolenDevice(t *testing.T, n *testkit.Node, steady, stolen *pump) {
+	pending := n.PushID(fleetKey, "open", "")
+	steady.handleNext()
+
 	for _, path := range []string{"/v1/users/" + stolen.name + "/tokens", "/v1/keys/" + fleetKey + "/receipts?user=" + stolen.name} {
 		if a := testkit.DoHTTP(t, "DELETE", n.AdminURL(path), ""); a.Status != http.StatusOK {
 			t.Fatalf("DELETE %s answers %d %s", path, a.Status, a.Body)
@@ -197,6 +200,7 @@ func testFleetWithStolenDevice(t *testing.T, n *testkit.Node, steady, stolen *pu
 	}
 	stolen.conn.ReadRest()
 	n.ExpectTokenRejected(fleetKey, stolen.token, "-a\r\n")
+	expectTrueReports(t, n, pending, steady)
 
 	id := n.PushID(fleetKey, "shut", "")
 	steady.handleNext()

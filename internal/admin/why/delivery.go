@@ -206,6 +206,7 @@ func (f *Facts) isAcknowledged(r *records.Record, m *target) bool {
 // But a client that has stopped receiving also stops sending heartbeats, so its connection would
 // have ended soon afterwards.
 func (f *Facts) stayedAlive(r *records.Record, m *target) bool {
+	sent := maxTime(r.Began, m.pushed)
 	end, minAlive := f.Now, minAliveTime
 	if !r.Open {
 		end = r.Ended
@@ -220,8 +221,12 @@ func (f *Facts) stayedAlive(r *records.Record, m *target) bool {
 	// may have exited without reading the data.
 	case !r.Proxied && r.Reason != "failed":
 		return true
+	// With a long heartbeat interval, the connection of a lost client outlasts minAliveTime. Only
+	// Redis clients may stay silent.
+	case r.Open && r.Protocol != "redis" && end.Sub(sent) <= r.Silent+inFlightTime:
+		return false
 	}
-	return end.Sub(maxTime(r.Began, m.pushed)) > minAlive
+	return end.Sub(sent) > minAlive
 }
 
 const (
@@ -279,7 +284,8 @@ type deliveries struct {
 	all   []delivery
 	total int // the number of clients that "all" stands for
 	// the clients that are ignored because they had left before the push
-	departed []*client
+	departed  []*client
+	lockedOut []*client // the users who are ignored because of Facts.isLockedOut
 
 	// refused lists the refused attempts to subscribe, oldest first, starting when the first of the
 	// traced clients went offline. If no client ever subscribed, it lists all refused attempts.
@@ -337,6 +343,8 @@ func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 	default:
 		expected = departed
 	}
+
+	expected, found.lockedOut = f.splitLockedOut(expected)
 	found.all = make([]delivery, len(expected))
 	for i, c := range expected {
 		found.all[i] = f.traceClient(c, m)

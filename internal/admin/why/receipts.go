@@ -43,7 +43,7 @@ func (d *delivery) state(m *target) State {
 		return StateAcknowledged
 	case d.received != nil, d.sent != nil && !wasKilled(d.sent):
 		return StateSent
-	case d.sent != nil, d.outcome == Unknown:
+	case d.sent != nil, d.outcome == Unknown, d.mayHaveReturnedInTime(m):
 		return StateUnknown
 	case d.outcome == Waiting:
 		return StateWaiting
@@ -127,6 +127,9 @@ func (f *Facts) addReceipts(m *target, found *deliveries, a Answer) Answer {
 		}
 		if len(found.all) > 1 {
 			a.Text += f.describeRecipients(n, state)
+			if state == StateSent {
+				a.Text += found.nameUnacknowledged(m, n)
+			}
 		}
 		reached += n
 		if reached == found.total {
@@ -134,6 +137,20 @@ func (f *Facts) addReceipts(m *target, found *deliveries, a Answer) Answer {
 		}
 	}
 	return a
+}
+
+// nameUnacknowledged returns a sentence that names a few of the n clients with StateSent.
+func (found *deliveries) nameUnacknowledged(m *target, n int) string {
+	var named []string
+	for i := range found.all {
+		if d := &found.all[i]; len(named) < maxNamedClients && d.state(m) == StateSent {
+			named = append(named, d.client.name())
+		}
+	}
+	if more := n - len(named); more > 0 {
+		named = append(named, formatNumber(more)+" more")
+	}
+	return " No receipt has come from " + joinWithAnd(named) + "."
 }
 
 // describeRecipients returns a sentence such as " 2 recipients have marked it as read." for one of

@@ -56,6 +56,8 @@ func TestExplainWithPositions(t *testing.T) {
 	enrolled.EnrolledAt = m2
 	handled := position("ada", "main", m1)
 	noRecords := func(f *why.Facts) { f.Since = f.Now }
+	banned := func(f *why.Facts) { f.IsBanned = func(user string, _ int64) bool { return user == "bob" } }
+	stolen := closed(pump, minute, records.Disconnected)
 	expired := func(f *why.Facts) { f.Stored = f.Stored[2:] }
 	for name, test := range map[string]struct {
 		records   tabs
@@ -95,9 +97,12 @@ func TestExplainWithPositions(t *testing.T) {
 		"in a key that is read":  {nil, saved{position("ada", "", m0), handled}, nil, why.Delivered, []string{"but not marked as read"}},
 		"a user over TCP":        {tabs{pump}, saved{position("bob", "main", m0)}, nil, why.Delivered, []string{"bob/=sent bob/main=sent"}},
 		"lacking before sent":    {tabs{pump}, saved{position("bob", "main", m0), position("eve", "main", m0)}, nil, why.Waiting, []string{"all=; eve/=waiting"}},
+		"without a position":     {tabs{stolen}, saved{handled}, nil, why.Delivered, []string{`No receipt has come from user "bob".`, "all=sent;"}},
+		"banned":                 {tabs{stolen}, saved{handled, position("bob", "main", m0)}, banned, why.Delivered, []string{"all=sent;"}},
+		"banned and removed":     {tabs{stolen}, saved{handled}, banned, why.Delivered, []string{"Not counted: 1 user whose", "all=acknowledged;"}},
 		"one may have skipped":   {nil, saved{handled, position("bob", "main", m2)}, expired, why.Unknown, []string{"1 of 2 users. Perhaps not received by", "all=;"}},
 		"first command expired":  {nil, saved{handled, position("bob", "main", 0)}, expired, why.Gone, []string{"1 of 2 users"}},
-		"returned, then expired": {tabs{returned}, saved{position("bob", "main", m2)}, expired, why.Gone, []string{"Perhaps not received."}},
+		"returned, then expired": {tabs{returned}, saved{position("bob", "main", m2)}, expired, why.Gone, []string{"Perhaps not received.", "bob/=unknown"}},
 		"joined after expiry":    {tabs{tab("bob", minute, m2)}, saved{handled, position("bob", "main", m2)}, expired, why.Delivered, nil},
 		"enrolled, never came":   {nil, saved{handled, position("bob", "", 0)}, nil, why.Waiting, []string{"1 of 2 users"}},
 		"enrolled after a send":  {tabs{pump}, saved{enrolled}, nil, why.Delivered, []string{"all=sent;"}},

@@ -178,6 +178,32 @@ func (f *Facts) isExcused(c *client, m *target) bool {
 	return left.Reason == "kicked" || left.Reason == "peer_closed" && f.Now.Sub(left.Ended) > reloadWindow
 }
 
+// isLockedOut reports whether a user has been banned since the user's last subscription began, and
+// has no position in a key in which others have one. No receipt can come from such a user.
+func (f *Facts) isLockedOut(c *client) bool {
+	lacksPosition := len(c.positions) == 0 && len(f.Positions) > 0
+	if !lacksPosition || c.user == "" || f.IsBanned == nil {
+		return false
+	}
+	return !c.latestConnection().Open && f.IsBanned(c.user, c.lastConnection().Began.Unix())
+}
+
+// splitLockedOut separates the users who are locked out, unless no other client would remain.
+func (f *Facts) splitLockedOut(all []*client) (others, lockedOut []*client) {
+	for _, c := range all {
+		if f.isLockedOut(c) {
+			lockedOut = append(lockedOut, c)
+		} else {
+			others = append(others, c)
+		}
+	}
+
+	if len(others) == 0 {
+		return all, nil
+	}
+	return others, lockedOut
+}
+
 // leftBefore returns the client's last connection that ended before m was pushed. It returns nil if
 // the client was or may have been subscribed at the time of the push.
 func (c *client) leftBefore(m *target) (left *records.Record) {

@@ -269,6 +269,20 @@ func TestExplain(t *testing.T) {
 		"a proxy has it for long": {func(f *why.Facts) {
 			f.Records = []records.Record{newRecord(-time.Minute, func(r *records.Record) { r.Sent, r.Proxied = m1, true })}
 		}, why.Delivered, []string{"as far as the node can tell. The proxy"}},
+		"a proxy has it, and the next heartbeat is not due yet": {func(f *why.Facts) {
+			f.Now = afterNoon(3 * time.Minute)
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.Sent, r.Proxied, r.Silent = m1, true, 4*time.Minute })}
+		}, why.Unconfirmed, []string{"next heartbeat"}},
+		"a proxy has it, and a heartbeat has followed": {func(f *why.Facts) {
+			f.Now = afterNoon(3 * time.Minute)
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.Sent, r.Proxied, r.Silent = m1, true, 2*time.Minute })}
+		}, why.Delivered, nil},
+		"a proxy has it for a client without heartbeats": {func(f *why.Facts) {
+			f.Now = afterNoon(3 * time.Minute)
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) {
+				r.Sent, r.Proxied, r.Silent, r.Protocol = m1, true, time.Hour, "redis"
+			})}
+		}, why.Delivered, nil},
 		"many clients": {func(f *why.Facts) {
 			for i := range 5000 {
 				f.Records = append(f.Records, newRecord(-time.Minute, func(r *records.Record) {

@@ -79,7 +79,7 @@ type Record struct {
 	Reason string `json:"reason"`
 
 	// Silent is how long the client had sent nothing, in whole seconds. It is set only if Reason is
-	// heartbeat_timeout.
+	// heartbeat_timeout, or if both Open and Proxied are true.
 	Silent time.Duration `json:"silent"`
 
 	// Sent is the ID of the last message queued for the client, or 0.
