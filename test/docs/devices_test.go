@@ -134,6 +134,7 @@ func testDeviceRepeatsRefusedReceipt(t *testing.T, programs string) {
 	defer ln.Close()
 	device := exec.Command(testenv.Program(t, "java"), "-XX:TieredStopAtLevel=1", "-cp", programs, "Device", "http://"+ln.Addr().String(), "pump-7")
 	device.Dir, device.Env = t.TempDir(), append(os.Environ(), "GOPUSH_TOKEN=token")
+	testkit.SetProcessGroup(device)
 	testkit.StartProcess(t, device)
 
 	deadline := time.Now().Add(slowLinkWait)
