@@ -25,6 +25,7 @@ import (
 const (
 	socketLimit = 64 << 20 / 8
 	absence     = 10 * time.Second // how long a tunnel or a stall lasts
+	maxCrowds   = 3                // more crowds at once would starve the simulated links of CPU time
 )
 
 // crowdLoad is what each phone of a crowd gets. Every load exceeds socketLimit.
@@ -41,6 +42,7 @@ func TestCrowdsOfPhones(t *testing.T) {
 	testenv.Need(t, "network namespaces", lab.CheckPrerequisites)
 	t.Parallel()
 	loads := []crowdLoad{{"small", 500, 10, 2000}, {"large", 250, 1, 100_000}, {"private", 500, 1, 20_000}, {"backlog", 250, 300, 300}}
+	places := make(chan struct{}, maxCrowds)
 	for i, kind := range []string{"healthy", "slow", "tunnel", "stalled", "vanished"} {
 		for j, load := range loads {
 			for k, transport := range []string{"tcp", "tls"} {
@@ -49,6 +51,9 @@ func TestCrowdsOfPhones(t *testing.T) {
 						testenv.Repetition(t)
 					}
 					t.Parallel()
+					places <- struct{}{}
+					t.Cleanup(func() { <-places })
+
 					startCell(t, kind, transport == "tls").serveCrowd(kind, load)
 				})
 			}
