@@ -135,7 +135,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} disconnects {{ $value | humanize }} slow clients per minute'
           description: >-
-            These clients do not read as fast as messages are pushed. The log names the keys of these clients. Push less to those keys. If the close reason is slow, you can also choose another policy with slow_consumers. If it is max_memory, give the node more memory.
+            These clients do not read as fast as messages are pushed. The log names some of their keys. Push less to those keys, or raise the limit that "gopush top" names.
           manual: docs/operate/run.md#slow-clients
 
       # Some gap notices are normal: clients return late, or ask for all messages of a key whose oldest messages have expired.

@@ -48,3 +48,20 @@ func TestFailedPushesProblemClearsAfterAMinute(t *testing.T) {
 		t.Errorf("80 s after the last failure there are %+v", found)
 	}
 }
+
+func TestSlowClientsProblemNamesCountAndLimit(t *testing.T) {
+	t.Parallel()
+	for reason, limit := range map[string]string{"slow": "max_pending_bytes", "max_memory": "max_memory_bytes"} {
+		closed, m := 0.0, new(health.Metrics)
+		m.Add("gopush_connections", func() float64 { return 2 })
+		m.Add(`gopush_connections_closed_total{reason="`+reason+`"}`, func() float64 { return closed })
+		watch, now := health.NewWatch(m), time.Unix(1e9, 0)
+		watch.Check(now)
+
+		closed = 400
+		found := watch.Check(now.Add(time.Second))
+		if len(found) != 1 || !strings.HasPrefix(found[0].Text, "400 ") || !strings.Contains(found[0].Text, limit) {
+			t.Errorf("the problems are %+v, want one that names 400 clients and %s", found, limit)
+		}
+	}
+}

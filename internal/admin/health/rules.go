@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -104,7 +105,7 @@ func resourceRules() []rule {
 			"Do what the cause says before the limit is reached.",
 		}, {
 			"slow_clients", 0, atLevel(Warning, detectSlowClients),
-			"The log names the keys of these clients. Push less to those keys. If the close reason is slow, you can also choose another policy with slow_consumers. If it is max_memory, give the node more memory.",
+			"The log names some of their keys. Push less to those keys, or raise the limit that the cause names.",
 		}, {
 			"disk_full_in_a_day", time.Hour, atLevel(Warning, detectFillingDisk),
 			"Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program is filling the disk.",
@@ -322,7 +323,7 @@ func detectMemoryLimit(m *Metrics) string {
 	if n := m.Value(SlowClients); n > 0 {
 		subject = fmt.Sprintf("%.0f clients of {node} do not read fast enough and", n)
 	}
-	return fmt.Sprintf("%s use %.0f %% of the memory for connections. At 100 %%, the clients that use the most memory are disconnected, and resume later.", subject, 100*used/limit)
+	return fmt.Sprintf("%s use %.0f %% of the memory for connections. Near the limit, pushes may slow down, and the clients that use the most memory are disconnected. They can resume.", subject, 100*used/limit)
 }
 
 // SlowClients is the name of a value in Metrics that is not a Prometheus metric: the number of
@@ -330,16 +331,23 @@ func detectMemoryLimit(m *Metrics) string {
 const SlowClients = "slow clients"
 
 // FullSockets is the name of a check in Metrics that is not a Prometheus metric. It fails if
-// clients were recently closed because the kernel held too much of their output.
+// stalled clients were recently closed to free memory.
 const FullSockets = "full sockets"
 
 func detectSlowClients(m *Metrics) string {
-	closed := 60 * m.rate(10*time.Minute, `gopush_connections_closed_total{reason="slow"}`, `gopush_connections_closed_total{reason="max_memory"}`)
-	if !(closed > 0.01*max(m.Value("gopush_connections"), 1000)) {
+	const window = 10 * time.Minute
+	asSlow := window.Seconds() * m.rate(window, `gopush_connections_closed_total{reason="slow"}`)
+	forMemory := window.Seconds() * m.rate(window, `gopush_connections_closed_total{reason="max_memory"}`)
+	if !(asSlow+forMemory > 0.1*max(m.Value("gopush_connections"), 1000)) {
 		return ""
 	}
-	text := fmt.Sprintf("%.0f slow clients of {node} are disconnected per minute, because they do not read as fast as messages are pushed", closed)
-	return withCause(text, m.reason(FullSockets))
+
+	cause := "their queues have reached max_pending_bytes or max_pending_messages, where slow_consumers decides what happens"
+	if forMemory > asSlow {
+		cause = cmp.Or(m.reason(FullSockets), "all connections together have reached max_memory_bytes")
+	}
+	text := fmt.Sprintf("%.0f slow clients of {node} were disconnected in the last ten minutes", asSlow+forMemory)
+	return withCause(text, cause)
 }
 
 func detectEvictions(m *Metrics) string {
