@@ -210,11 +210,12 @@ func (l *loop) removeEnded() {
 
 // closeSocket closes the socket of c, which has ended.
 func (l *loop) closeSocket(c *conn) {
-	l.g.Stats.Closed[c.why].Add(1)
+	closed := l.g.Stats.Closed[c.why].Add(1)
+	logsSlow := c.why == Slow && l.g.memory.SlowCloses.Allow(time.Second)
 	switch {
-	case c.why == Slow:
+	case logsSlow:
 		bytes, messages := c.out.pending()
-		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peers.AddrText(l, c), l.users.LogAttr(c), "key", l.firstKey(c), "pending_bytes", bytes, "pending_messages", messages)
+		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peers.AddrText(l, c), l.users.LogAttr(c), "key", l.firstKey(c), "pending_bytes", bytes, "pending_messages", messages, "closed", closed)
 	// In the states flushing and lingering, loop.closeGracefully has already logged the close.
 	case c.state != flushing && c.state != lingering:
 		l.logClose(c, c.why)

@@ -224,7 +224,8 @@ type memoryBudget struct {
 	Requests streamShare // HTTP/2 requests in progress
 	Streams  streamShare // HTTP/2 connections and subscribers
 
-	Closes pace.Throttle // limits the log lines about connections that are closed for memory
+	Closes     pace.Throttle // limits the log lines about connections that are closed for memory
+	SlowCloses pace.Throttle // does the same for connections that are closed as slow
 }
 
 // Used returns the bytes of memory that all connections use.

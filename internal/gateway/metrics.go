@@ -51,8 +51,14 @@ func (g *Gateway) Register(reg prometheus.Registerer) {
 	gauge(reg, "gopush_io_uring_loops", "Event loops that send in batches with io_uring.", s.Rings.Load)
 	gauge(reg, "gopush_memory_bytes", "Memory used by connections: queued output, incomplete input, and requests and resumes in progress.", g.MemoryUsed)
 	gauge(reg, "gopush_memory_max_bytes", "Maximum memory for all connections together (max_memory_bytes).", g.memory.Limit)
-	gauge(reg, "gopush_socket_memory_bytes", "Kernel memory for the clients' unread output, at the last measurement. The node measures when the amount may be near half of its maximum.", g.sockets.Measured)
-	gauge(reg, "gopush_socket_memory_max_bytes", "Maximum kernel memory for unread output. Above half of it, clients get output only as fast as they acknowledge it.", g.sockets.Limit)
+	gauge(reg, "gopush_socket_memory_bytes", "Kernel memory for the clients' unread output, at the last measurement. The node measures when the amount may be high.", g.sockets.Measured)
+	gauge(reg, "gopush_socket_memory_max_bytes", "Maximum kernel memory for unread output.", g.sockets.Limit)
+	gauge(reg, "gopush_socket_memory_short", "1 while the node sends to clients a little at a time, to save kernel memory. That can begin at a quarter of the maximum.", func() int64 {
+		if g.sockets.IsShort() {
+			return 1
+		}
+		return 0
+	})
 	gauge(reg, "gopush_resumes_waiting", "Resuming subscriptions that are waiting for memory to read their missed messages.", s.WaitingForMemory.Load)
 	gauge(reg, "gopush_requests_waiting", "Calls and HTTP reads that wait behind other requests for the same key.", g.keyQueues.Waiting.Load)
 	counter(reg, "gopush_requests_shed_total", "Calls and HTTP reads that were not run, because they would have begun too late or their client had left.", nil, &g.keyQueues.Refused)

@@ -342,7 +342,7 @@ func (sn *sender) Ciphertext() *[]byte { return &sn.ciphertext.bytes }
 //
 //  1. New output would exceed max_pending_bytes or max_pending_messages (ExceedsLimits, called from
 //     sendLater and sendPlain). This is the usual case. The node logs "closed a slow
-//     connection" with the size of the output queue.
+//     connection" with the size of the output queue, at most once a second.
 //  2. The setting slow_consumers keeps slow subscribers of the key connected, but a stored message
 //     does not fit and the subscription is to a pattern, which cannot catch up from the store
 //     (fanout_slow_policy.go).

@@ -21,11 +21,11 @@ import (
 //
 //	the first quarter of the limit   any amount
 //	the second quarter               writes that are small compared with the rest of this quarter
-//	up to seven eighths              smallWrite, plus what the client is about to acknowledge
+//	up to seven eighths              smallWrite, plus what the link carries in a moment
 //	the last eighth                  only output that is no larger than smallWrite
 //
 // Other output waits in the connection's queue, where the subscribers of a key share one copy.
-// Admin listeners are exempt, so that a crowd of clients cannot disturb a backend or a backup.
+// Only public listeners count, so that a crowd cannot disturb backends, backups or health checks.
 //
 // Asking the kernel after each write would be slow. Writers therefore only add to an estimate,
 // which assumes that nothing has arrived. When the estimate nears half of the limit, one goroutine
@@ -72,8 +72,9 @@ type socketBudget struct {
 	estimate atomic.Int64  // the measured bytes, plus those written since the measurement began
 	shortAt  atomic.Int64  // when output last had to wait, in Unix nanoseconds; 0 if long ago
 	isDue    chan struct{} // capacity 1; wakes Run
-	closedAt atomic.Int64  // when a client was last closed, in Unix seconds
-	warnings pace.Throttle
+
+	lastClose atomic.Pointer[stalledClose]
+	warnings  pace.Throttle
 
 	mu         sync.Mutex // guards the following fields
 	httpConns  map[*httpConn]struct{}
@@ -244,7 +245,7 @@ func (sb *socketBudget) measure(ctx context.Context, visit func(s busySocket, fd
 
 // AddHTTP includes c in the measurements, until RemoveHTTP is called.
 func (sb *socketBudget) AddHTTP(c *httpConn) {
-	if c.kind == Admin {
+	if c.kind != Public {
 		return
 	}
 	sb.mu.Lock()
@@ -261,7 +262,7 @@ func (sb *socketBudget) RemoveHTTP(c *httpConn) {
 
 // WriteHTTP writes p to c, and blocks while the budget allows nothing.
 func (sb *socketBudget) WriteHTTP(c *httpConn, p []byte) (written int, err error) {
-	if c.kind == Admin {
+	if c.kind != Public {
 		return tlsconn.Writer(c.Conn).Write(p)
 	}
 
@@ -307,7 +308,7 @@ func (c *conn) withDescriptor(f func(fd int32)) {
 func (sm *socketMeter) Allow(l *loop, c *conn, wanted int) int {
 	hasWaited := c.out != nil && c.out.hasWaited
 	mustAsk := hasWaited || !l.g.sockets.HasPlenty(wanted)
-	if mustAsk && c.kind() != Admin {
+	if mustAsk && c.kind() == Public {
 		c.withDescriptor(func(fd int32) { wanted = l.g.sockets.Allow(fd, wanted, hasWaited) })
 	}
 	return wanted
@@ -315,7 +316,7 @@ func (sm *socketMeter) Allow(l *loop, c *conn, wanted int) int {
 
 // Count records that the given number of bytes is being written to c.
 func (sm *socketMeter) Count(l *loop, c *conn, bytes int) {
-	if c.kind() == Admin {
+	if c.kind() != Public {
 		return
 	}
 
@@ -347,9 +348,10 @@ func (sm *socketMeter) continueWaiting(l *loop, done chan<- struct{}) {
 	l.startTask(func(budget int) (more bool) {
 		for ; len(ids) > 0 && budget > 0; ids = ids[1:] {
 			c := l.find(ids[0])
-			if c == nil {
-				continue
+			if c == nil || c.out == nil || !c.out.isWaiting {
+				continue // The engine may have asked again, and written the whole queue.
 			}
+
 			ready := l.sender.Prepare(l, c)
 			budget -= 1 + ready/bytesPerWrite
 			if ready == 0 {
@@ -373,7 +375,7 @@ func (sm *socketMeter) continueWaiting(l *loop, done chan<- struct{}) {
 // then signals done.
 func (sm *socketMeter) measure(l *loop, visit func(busySocket, int32), done chan<- struct{}) {
 	l.visitConns(func(c *conn) (used int) {
-		if int(c.index) >= len(sm.mayHold) || !sm.mayHold[c.index] || c.kind() == Admin {
+		if int(c.index) >= len(sm.mayHold) || !sm.mayHold[c.index] || c.kind() != Public {
 			return 0
 		}
 

@@ -25,6 +25,18 @@ const (
 	orphanLifetime = 5 * time.Minute
 )
 
+// These errors tell operators which memory the stalled clients have filled.
+var (
+	errFullSockets = errors.New("their unread output has filled the kernel's socket buffers, which may use half of max_memory_bytes but at most an eighth of the memory")
+	errFullQueues  = errors.New("their queues have nearly filled max_memory_bytes")
+)
+
+// stalledClose records when and why a stalled client was closed.
+type stalledClose struct {
+	at    time.Time
+	cause error
+}
+
 func hasStoppedReading(p poll.Progress) bool { return p.IsBlocked && p.Stalled >= briefStall }
 
 // closeStalled closes stalled clients, the largest first, while they hold over three quarters of
@@ -40,13 +52,15 @@ func (sb *socketBudget) closeStalled(ctx context.Context) {
 
 	var held, queued int64
 	for _, s := range sb.findStalled(ctx) {
-		keepsTooMuch := needsQueues && queued+s.queued > maxQueued
-		if keepsTooMuch || held+s.bytes > maxHeld {
-			sb.close(s)
-			continue
+		switch {
+		case held+s.bytes > maxHeld:
+			sb.close(s, errFullSockets)
+		case needsQueues && queued+s.queued > maxQueued:
+			sb.close(s, errFullQueues)
+		default:
+			held += s.bytes
+			queued += s.queued
 		}
-		held += s.bytes
-		queued += s.queued
 	}
 }
 
@@ -81,19 +95,20 @@ func (sb *socketBudget) findStalled(ctx context.Context) []busySocket {
 }
 
 // close resets the connection of s, which frees its output at once.
-func (sb *socketBudget) close(s busySocket) {
-	sb.closedAt.Store(time.Now().Unix())
+func (sb *socketBudget) close(s busySocket, cause error) {
+	sb.lastClose.Store(&stalledClose{time.Now(), cause})
 	warn := func(peer, key string) {
 		if sb.warnings.Allow(time.Second) {
-			sb.log.Warn("unread output fills the kernel's socket buffers: the slowest clients are closed",
-				"limit", sb.Limit(), "held", sb.Measured(), "peer", peer, "key", key, "bytes", s.bytes)
+			sb.log.Warn("closing clients that have stopped reading or answering", "cause", cause,
+				"peer", peer, "key", key, "kernel_bytes", s.bytes, "queued_bytes", s.queued)
 		}
 	}
+
 	if c := s.http; c != nil {
 		withDescriptor(c.socket, func(fd int32) { poll.DiscardAfter(fd, 0) })
 		if c.socket.Close() == nil {
 			warn(c.RemoteAddr().String(), "")
-			c.g.Stats.Closed[Memory].Add(1)
+			sb.stats.Closed[Memory].Add(1)
 		}
 		return
 	}
@@ -142,11 +157,11 @@ func (c *httpConn) evict() bool {
 	return c.socket.Close() == nil
 }
 
-// CheckSockets returns an error if Limits.MaxSocketMemory has closed clients in the last ten
-// minutes.
+// CheckSockets returns the cause if stalled clients were closed in the last ten minutes.
 func (g *Gateway) CheckSockets() error {
-	if time.Since(time.Unix(g.sockets.closedAt.Load(), 0)) > 10*time.Minute {
+	last := g.sockets.lastClose.Load()
+	if last == nil || time.Since(last.at) > 10*time.Minute {
 		return nil
 	}
-	return errors.New("stalled clients have filled the kernel's socket buffers, which may use half of max_memory_bytes but at most an eighth of the memory")
+	return last.cause
 }

@@ -60,13 +60,36 @@ func TestFullSocketsSpareDownloadsOfOperators(t *testing.T) {
 	})
 }
 
+// Probes and scrapes must be answered while not even the reserve has room.
+func TestFullSocketsSpareHealthChecks(t *testing.T) {
+	t.Parallel()
+	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g := start(t, engine, func(cfg *gateway.Config) { cfg.Limits.MaxSocketMemory = 1 })
+		ln, err := g.ListenAll(t.Context(), gateway.Ops, "127.0.0.1:0", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		client := dialTCP(t, ln.Addr().String())
+		io.WriteString(client, "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		server, err := ln.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer server.Close()
+
+		server.SetDeadline(time.Now().Add(timeout))
+		io.WriteString(server, "ok")
+		wantBytes(t, client, "ok")
+	})
+}
+
 // A copy of the messages for each client would exceed both limits, also as ciphertext.
 func TestWaitingOutputIsSharedAndArrivesIntact(t *testing.T) {
 	t.Parallel()
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := start(t, engine, func(cfg *gateway.Config) { cfg.Limits.MaxSocketMemory, cfg.Limits.MaxMemory = 2<<20, 5<<20 })
 		var clients []*subscriberConn
-		for range 16 {
+		for range 80 {
 			c, err := subscribeSmallBuffers(g.addr, "k", -1)
 			if err != nil {
 				t.Fatal(err)
@@ -75,7 +98,7 @@ func TestWaitingOutputIsSharedAndArrivesIntact(t *testing.T) {
 			clients = append(clients, c)
 		}
 
-		texts := []string{strings.Repeat("abcdefg", 100_000), "small", strings.Repeat("hij", 3000)}
+		texts := []string{strings.Repeat("abcdefg", 15_000), "small", strings.Repeat("hij", 3000)}
 		for _, text := range texts {
 			g.push(t, "k", strconv.Quote(text), time.Hour)
 		}

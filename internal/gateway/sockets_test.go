@@ -2,7 +2,9 @@ package gateway
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -238,6 +240,9 @@ func TestPrivateBurstWaitsInTheInbox(t *testing.T) {
 				k.run(20) // Only maxMemoryWait ends this wait.
 			}
 
+			if cause := k.f.loop.g.CheckSockets(); kind == "stalled" && !errors.Is(cause, errFullQueues) {
+				t.Errorf("the cause is %q, want the queues", cause)
+			}
 			if k.f.loop.fanout.IsDelivering() {
 				t.Error("the messages still hold up the publishers")
 			}
@@ -246,6 +251,45 @@ func TestPrivateBurstWaitsInTheInbox(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The net engine calls Prepare after each write, even if a new queue has just begun to wait. An
+// acknowledgement may have arrived in between.
+func TestQueueMayBeWrittenBeforeItsTurn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		k := newFakeKernel(t)
+		fd := k.join("user", tunnelClient)
+		k.push("user", 1, testSocketLimit/4+chargeStep)
+		k.run(2)
+		l, c := k.f.loop, k.f.openConns()[0]
+		if !c.out.isWaiting {
+			t.Fatal("the output does not wait")
+		}
+
+		k.release(fd, k.held[fd])
+		k.clients[fd] = healthyClient
+		l.sender.HandleWritten(l, c, l.sender.Prepare(l, c), nil)
+		k.run(1)
+		if c.out != nil || len(l.sockets.waiting) > 0 {
+			t.Error("the connection still waits")
+		}
+	})
+}
+
+func TestSlowCrowdIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, _, _ := newReceivingConn(t)
+		var log bytes.Buffer
+		f.g.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		for range 10 {
+			f.closeNow(f.dialWith(plainProtocol{}), Slow)
+		}
+		if n := bytes.Count(log.Bytes(), []byte("closed a slow connection")); n != 1 {
+			t.Errorf("the log has %d lines about slow connections, want 1", n)
+		}
+	})
 }
 
 func TestBackendsDoNotWaitForSocketMemory(t *testing.T) {
