@@ -233,6 +233,17 @@ func (n *Node) Reload(want string) {
 	})
 }
 
+// AwaitLog waits until the node's log contains all the texts. A node writes its log in the
+// background, so a line may appear after the answer to the request that has caused it.
+func (n *Node) AwaitLog(texts ...string) {
+	n.T.Helper()
+	for _, text := range texts {
+		if !Poll(func() bool { return strings.Contains(n.Stderr.String(), text) }) {
+			n.T.Fatalf("the log lacks %q:\n%s", text, n.Stderr)
+		}
+	}
+}
+
 // Drain sends a request for /v1/drain, and checks that the response has the given status.
 func (n *Node) Drain(method string, status int) (v DrainStatus) {
 	n.T.Helper()

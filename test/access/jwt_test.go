@@ -101,7 +101,10 @@ func TestJWTsOfAnIdentityProvider(t *testing.T) {
 			t.Fatalf("a token that names an unknown key is answered %q, %v", answer, err)
 		}
 	}
-	if lines := strings.Count(n.Stderr.String(), `msg="token not checked" part=comet peer=127.0.0.1 key=k `); lines == 0 || lines > 10 {
+
+	const line = `msg="token not checked" part=comet peer=127.0.0.1 key=k `
+	n.AwaitLog(line)
+	if lines := strings.Count(n.Stderr.String(), line); lines > 10 {
 		t.Errorf("50 tokens that could not be checked are in the log %d times, want 1 to 10:\n%s", lines, n.Stderr)
 	}
 }

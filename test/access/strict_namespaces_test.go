@@ -49,7 +49,7 @@ func TestSeparatorRefusesUnknownNamespaces(t *testing.T) {
 
 	reload(namespaces)
 	expectOutcome(t, "without a separator", c.try("other:1", "subscribe", "publish"), "ok ok")
-	expectContains(t, "the log", n.Stderr.String(), "in keys whose namespace does not exist")
+	n.AwaitLog("in keys whose namespace does not exist")
 }
 
 func TestSubscribeMarkersDecideOnlyWhoSubscribes(t *testing.T) {

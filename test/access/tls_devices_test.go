@@ -70,7 +70,7 @@ func TestStatusNamesFlawedAndRejectedCertificates(t *testing.T) {
 	good := read(cert)
 	testkit.WriteFile(t, cert, append(good, read(testkit.NewAuthority(t, "other").File)...))
 	n := testkit.StartNode(t, "--public", testkit.TLSListener("127.0.0.1:0", cert, key, ""))
-	testkit.Eventually(t, "the flaw is logged", func() bool { return strings.Contains(n.Stderr.String(), "lacks the intermediate") })
+	n.AwaitLog("lacks the intermediate")
 	n.ExpectProblems("certificate_flawed")
 
 	testkit.WriteFile(t, cert, good)

@@ -45,6 +45,7 @@ func TestChangedCertificatesAreReloaded(t *testing.T) {
 	if v := left(); v < 7000 {
 		t.Errorf("the new certificate is reported to expire in %v s, want nearly 7200", v)
 	}
+	n.AwaitLog("certificate read again")
 	if got := strings.Count(n.Stderr.String(), "cannot be used"); got != 2 {
 		t.Errorf("the unusable files were logged %d times, want once for each address", got)
 	}

@@ -78,7 +78,5 @@ func TestConnectionListCoversEveryProtocol(t *testing.T) {
 	if a := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/audit?key=tcp"), "", "X-API-Key", full); !strings.Contains(a.Body, `"action":"disconnect a client","keys":["tcp"]`) {
 		t.Errorf("the audit log has no client of the key tcp that was disconnected: %s", a.Body)
 	}
-	if log := n.Stderr.String(); !strings.Contains(log, "done by an administrator") || !strings.Contains(log, id) || !strings.Contains(log, "by=shop") {
-		t.Errorf("the log does not say who closed %s:\n%s", id, log)
-	}
+	n.AwaitLog("done by an administrator", id, "by=shop")
 }

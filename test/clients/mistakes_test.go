@@ -27,17 +27,13 @@ func startMistakeNode(t *testing.T, flags ...string) *testkit.Node {
 		"--pusher", `[{"id":"1","key":"k","secret":"a long secret of the app"}]`)...)
 }
 
-func expectLogged(n *testkit.Node, text string) {
-	n.T.Helper()
-	if !testkit.Poll(func() bool { return strings.Contains(n.Stderr.String(), text) }) {
-		n.T.Fatalf("the log lacks %q:\n%s", text, n.Stderr)
-	}
-}
-
 // expectNotLogged stops the node, so that its log is complete.
 func expectNotLogged(n *testkit.Node, text string) {
 	n.T.Helper()
-	n.Kill()
+	if err := n.Stop(); err != nil {
+		n.T.Fatal(err)
+	}
+
 	if strings.Contains(n.Stderr.String(), text) {
 		n.T.Errorf("the log has %q:\n%s", text, n.Stderr)
 	}
@@ -105,7 +101,7 @@ func TestMistakesInSubAreNamed(t *testing.T) {
 				{[]string{"k", "30", token, "1", id[:13]}, "+h", "mid is not the ID of a message"},
 			} {
 				sub(n, tt.args...).ExpectText(tt.reply + "\r\n")
-				expectLogged(n, tt.cause)
+				n.AwaitLog(tt.cause)
 			}
 			pushed := n.PushID("pump", "1", "?expire=600")
 			testkit.Eventually(t, "gopush why knows of the refusal", func() bool {
@@ -133,7 +129,7 @@ func TestMistakesInFramingAreNamed(t *testing.T) {
 			p.Send(tt.sent)
 			p.ExpectEnd(tt.reply + "\r\n")
 		}
-		expectLogged(n, tt.cause)
+		n.AwaitLog(tt.cause)
 		// A new minute may begin between the attempts.
 		if count := strings.Count(n.Stderr.String(), tt.cause); count > 2 {
 			t.Errorf("ten attempts have logged %q %d times", tt.cause, count)
@@ -150,7 +146,7 @@ func TestScannersCauseNoWarningsAndHideNoMistakes(t *testing.T) {
 		p.ExpectEnd("-p\r\n")
 	}
 	subTransports["tcp"](n, "k", "10").ExpectText("-p\r\n")
-	expectLogged(n, "heartbeat 10 s")
+	n.AwaitLog("heartbeat 10 s")
 	expectNotLogged(n, `WARN msg="mistake of a client"`)
 }
 
@@ -161,8 +157,8 @@ func TestMistakesThatCauseTimeoutsAreNamed(t *testing.T) {
 	subTransports["tcp"](silent, "k", "1").ExpectText("+h\r\n")
 	incomplete := startMistakeNode(t, "--first-packet-timeout", "5s")
 	incomplete.DialPublic().Send(strings.TrimSpace(testkit.EncodeCommand("sub", "k", "30")))
-	expectLogged(silent, "the first heartbeat h did not arrive")
-	expectLogged(incomplete, "the command was incomplete")
+	silent.AwaitLog("the first heartbeat h did not arrive")
+	incomplete.AwaitLog("the command was incomplete")
 }
 
 // A subscribingRoute is a route with a correct request.
@@ -222,7 +218,7 @@ func TestParametersOfOtherRoutesAreNamed(t *testing.T) {
 				}
 				refusal := r.ask(n, "&"+name+"=a-secret")
 				if refusal == "" {
-					expectLogged(n, "the parameter "+name+" is ignored")
+					n.AwaitLog("the parameter " + name + " is ignored")
 				} else if r.path != "/v1/sub" || !strings.Contains(refusal, `\"`+name+`\"`) {
 					t.Errorf("the parameter %s causes %s", name, refusal)
 				}
@@ -239,7 +235,7 @@ func TestIgnoredPositionCausesWarning(t *testing.T) {
 	} {
 		n := testkit.StartNode(t)
 		n.SubscribeWS("k", query)
-		expectLogged(n, " is ignored")
+		n.AwaitLog(" is ignored")
 		for line := range strings.Lines(n.Stderr.String()) {
 			if strings.Contains(line, " is ignored") && !strings.Contains(line, level) {
 				t.Errorf("%s causes the line %q, want the level %s", query, line, level)
@@ -295,14 +291,14 @@ func TestMistakesInParametersAreNamed(t *testing.T) {
 		"/connection/websocket?format=proto":  "neither json nor protobuf",
 	} {
 		openSocketAt(n, target)
-		expectLogged(n, cause)
+		n.AwaitLog(cause)
 	}
 	n.RequestHeaders("GET", "/connection/sse")
-	expectLogged(n, "the parameter cf_connect is missing")
+	n.AwaitLog("the parameter cf_connect is missing")
 	n.RequestHeaders("GET", "/connection/sse?cf_connect=undefined")
-	expectLogged(n, "a Centrifuge command is malformed")
+	n.AwaitLog("a Centrifuge command is malformed")
 	n.Subscribe("k", testkit.SignCentrifuge(t, testkit.OtherSecret, "k", time.Hour))
-	expectLogged(n, "signed with another key or secret")
+	n.AwaitLog("signed with another key or secret")
 }
 
 func TestMistakesInTokensAreNamedInEveryProtocol(t *testing.T) {
@@ -315,7 +311,7 @@ func TestMistakesInTokensAreNamedInEveryProtocol(t *testing.T) {
 	n.CentrifugeConnectReply(token)
 	n.DialPublic().Send(testkit.EncodeCommand("AUTH", "k", token))
 	for _, protocol := range []string{"tcp", "websocket", "stream", "centrifuge", "redis"} {
-		expectLogged(n, cause+`" protocol=`+protocol)
+		n.AwaitLog(cause + `" protocol=` + protocol)
 	}
 	if a := testkit.DoHTTP(t, "GET", n.PublicURL("/v1/stream/k?token="+token), ""); !strings.Contains(a.Body, cause) {
 		t.Errorf("the reader of a stream gets %s, want %q", a.Body, cause)
@@ -361,7 +357,7 @@ func TestMistakesInTimesOfJWTsAreNamed(t *testing.T) {
 				default:
 					n.ExpectTokenRejected("k", token, "-a\r\n")
 				}
-				expectLogged(n, tt.cause)
+				n.AwaitLog(tt.cause)
 			}
 		})
 	}
@@ -375,9 +371,9 @@ func TestMistakeInExpiryOfServerAPIIsNamed(t *testing.T) {
 		if a := testkit.DoHTTP(t, "POST", n.AdminURL("/api/"+method), body); !strings.Contains(a.Body, `"result"`) {
 			t.Errorf("%s answers %s, want a result", method, a.Body)
 		}
-		expectLogged(n, "method="+method)
+		n.AwaitLog("method=" + method)
 	}
-	expectLogged(n, "give seconds instead of milliseconds")
+	n.AwaitLog("give seconds instead of milliseconds")
 }
 
 func TestMistakeInExpiryOfHookIsNamed(t *testing.T) {
@@ -390,5 +386,5 @@ func TestMistakeInExpiryOfHookIsNamed(t *testing.T) {
 	if reply := n.CentrifugeConnectReply(""); !strings.Contains(reply, `"connect"`) {
 		t.Errorf("got %s, want a connection", reply)
 	}
-	expectLogged(n, "give seconds instead of milliseconds")
+	n.AwaitLog("give seconds instead of milliseconds")
 }

@@ -249,7 +249,8 @@ func TestClusterLinksNeedTheSecret(t *testing.T) {
 	if m := p.Next(); string(m.Msg) != `"mine"` {
 		t.Errorf("a subscriber of %s got %s of a node with another secret", key, m.Msg)
 	}
-	if !slices.ContainsFunc(c.Members, func(m *testkit.Member) bool { return strings.Contains(m.Stderr.String(), "secret") }) {
+	namesSecret := func(m *testkit.Member) bool { return strings.Contains(m.Stderr.String(), "secret") }
+	if !testkit.Poll(func() bool { return slices.ContainsFunc(c.Members, namesSecret) }) {
 		t.Errorf("neither node's log says that the secrets differ:\n%s\n%s", c.Members[0].Stderr, outsider.Stderr)
 	}
 }

@@ -34,9 +34,7 @@ func TestClusterRejectsNodeWithoutRegistry(t *testing.T) {
 	if took := time.Since(began); took > 5*time.Second { // This takes about 1 s on an idle machine.
 		t.Errorf("both sides log the difference after %v, want 5 s at most", took)
 	}
-	if output := alone.Stderr.String(); !strings.Contains(output, "set cluster.registry here") {
-		t.Errorf("the node without a registry says %s", output)
-	}
+	alone.AwaitLog("set cluster.registry here")
 	testkit.Eventually(t, "clients of the node without a registry are refused", func() bool { return !testkit.AcceptsConnections(alone.PublicAddr) })
 	if a := n1.Readyz(); a.Status != http.StatusOK || !strings.Contains(a.Body, "store: node n2 at ") || n1.MetricValue("gopush_redis_foreign_nodes") != 1 {
 		t.Errorf("/readyz of n1: %d %s", a.Status, a.Body)

@@ -35,9 +35,7 @@ func TestClusterReportsWrongSecret(t *testing.T) {
 		a := outsider.Readyz()
 		return a.Status == http.StatusServiceUnavailable && strings.Contains(a.Body, "links: ") && strings.Contains(a.Body, "set the same cluster.secret on all nodes")
 	})
-	if output := outsider.Stderr.String(); !strings.Contains(output, `level=WARN msg="node not linked"`) || !strings.Contains(output, "set the same cluster.secret") {
-		t.Errorf("the node with another secret logs:\n%s", output)
-	}
+	outsider.AwaitLog(`level=WARN msg="node not linked"`, "set the same cluster.secret")
 	for _, m := range good {
 		if a := m.Readyz(); a.Status != http.StatusOK {
 			t.Errorf("%s, with the right secret: readyz %d %s", m.Name, a.Status, a.Body)

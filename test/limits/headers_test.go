@@ -81,7 +81,9 @@ func TestOversizedHeadersAreLoggedOnce(t *testing.T) {
 				}
 			}
 			expectRefusalLogged(n, "max_head_bytes")
-			n.Kill()
+			if err := n.Stop(); err != nil {
+				t.Fatal(err)
+			}
 			if got := strings.Count(n.Stderr.String(), "client refused"); got != 1 {
 				t.Errorf("three refusals are logged %d times, want once", got)
 			}

@@ -34,9 +34,7 @@ func TestReload(t *testing.T) {
 	expectReloaded(n, "secret-of-second", "secret-of-first", 60, "DEBUG", "30")
 	n.Push("k", "last", "?expire=60")
 	n.ExpectInfo("k", 5, 0)
-	if output := n.Stderr.String(); !strings.Contains(output, "level=DEBUG") {
-		t.Errorf("nothing is logged at the new level:\n%s", output)
-	}
+	n.AwaitLog("level=DEBUG")
 
 	write("third:secret-of-third", `max_message_bytes = 70`, `log_level = "loud"`)
 	n.Reload(`msg="configuration not reloaded; the old one stays"`)
