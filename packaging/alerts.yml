@@ -184,6 +184,36 @@ groups:
             Replace the certificate files. The node loads the new files without a reload. With acme, see the problem acme_fails.
           manual: docs/operate/run.md#change-secrets
 
+      - alert: GopushCertificateFlawed
+        expr: gopush_certificate_flawed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The certificate files of {{ $labels.instance }} may lock clients out'
+          description: >-
+            "gopush top" names the flaw. Correct the files. The node reads them again by itself.
+          manual: docs/reference/https.md#failures
+
+      - alert: GopushCertificateRejected
+        expr: gopush_certificate_rejected == 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: 'Most new TLS clients of {{ $labels.instance }} fail'
+          description: >-
+            Look for "the TLS handshake failed" in the log. If the addresses there are those of your clients, check the certificate and its chain.
+          manual: docs/reference/https.md#failures
+
+      - alert: GopushLogDropped
+        expr: rate(gopush_log_dropped_total[10m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The log of {{ $labels.instance }} has lost lines'
+          description: >-
+            Repair the program or the disk that takes the node's standard error, or raise log_level.
+          manual: docs/operate/run.md#watch-it
+
       - alert: GopushTokenKeysFail
         expr: gopush_jwt_keys_failing == 1
         for: 5m

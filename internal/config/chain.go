@@ -16,18 +16,27 @@ type CertificateCheck struct {
 	file    string
 	chain   []*x509.Certificate
 	lasting []string // the flaws that do not depend on the time
+
+	// intermediate is the raw name of the last issuer that was seen to be no root.
+	intermediate []byte
 }
 
-// CheckCertificates reads the certificate files of a. It ignores files that cannot be read.
-func CheckCertificates(a Address) CertificateCheck {
+// CheckCertificates reads the certificate files of a. It ignores files that cannot be read. The
+// check of the previous files may be zero. It reveals when a renewal has lost a part of the chain.
+func CheckCertificates(a Address, previous CertificateCheck) CertificateCheck {
 	chain, chainFlaw := readCertificates(a.TLSCert)
-	if chainFlaw == "" && lacksIssuer(chain) {
+	intermediate := previous.intermediate
+	if issuer := findIssuer(chain); issuer != nil && !isRoot(issuer) {
+		intermediate = issuer.RawSubject
+	}
+
+	if chainFlaw == "" && lacksIssuer(chain, intermediate) {
 		chainFlaw = fmt.Sprintf("%s lacks the intermediate certificate %q, which signed its first one: use the full chain", a.TLSCert, chain[0].Issuer)
 	}
 	_, caFlaw := readCertificates(a.ClientCA)
 
 	flaws := slices.DeleteFunc([]string{chainFlaw, caFlaw}, func(flaw string) bool { return flaw == "" })
-	return CertificateCheck{a.TLSCert, chain, flaws}
+	return CertificateCheck{a.TLSCert, chain, flaws, intermediate}
 }
 
 // Flaws returns the flaws at the given time. It omits the expiry of the first certificate, which
@@ -79,17 +88,31 @@ func readCertificates(file string) (all []*x509.Certificate, flaw string) {
 }
 
 // lacksIssuer reports whether clients probably need a certificate that is not in the chain.
-func lacksIssuer(chain []*x509.Certificate) bool {
-	if len(chain) == 0 || bytes.Equal(chain[0].RawIssuer, chain[0].RawSubject) {
+func lacksIssuer(chain []*x509.Certificate, intermediate []byte) bool {
+	if len(chain) == 0 || isRoot(chain[0]) {
 		return false
 	}
 
-	leaf := chain[0]
 	if len(chain) == 1 {
 		// A private root may sign directly. Public CAs never do, and they link to the issuer.
-		return len(leaf.IssuingCertificateURL) > 0
+		return len(chain[0].IssuingCertificateURL) > 0 || bytes.Equal(chain[0].RawIssuer, intermediate)
 	}
-	return !slices.ContainsFunc(chain[1:], func(issuer *x509.Certificate) bool {
-		return issuer.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) == nil
-	})
+	return findIssuer(chain) == nil
 }
+
+// findIssuer returns the later certificate of the chain that has signed the first one, or nil.
+func findIssuer(chain []*x509.Certificate) *x509.Certificate {
+	if len(chain) == 0 {
+		return nil
+	}
+
+	leaf := chain[0]
+	for _, cert := range chain[1:] {
+		if cert.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) == nil {
+			return cert
+		}
+	}
+	return nil
+}
+
+func isRoot(cert *x509.Certificate) bool { return bytes.Equal(cert.RawIssuer, cert.RawSubject) }

@@ -91,6 +91,8 @@ func diagnosePEM(file string) string {
 		return file + " is empty"
 	case seen == 0:
 		return file + " has no line -----BEGIN …-----: if it is binary (DER or PKCS #12), convert it to PEM with openssl"
+	case bytes.Count(text, []byte("-----END")) < seen:
+		return fmt.Sprintf("of %d certificates or keys in %s, %d can be read: the file is incomplete, because a line -----END …----- is missing", seen, file, found)
 	}
 	return fmt.Sprintf("of %d certificates or keys in %s, %d can be read: each -----BEGIN …----- and -----END …----- needs a line of its own, without spaces or quotation marks before it", seen, file, found)
 }
@@ -108,7 +110,7 @@ func (c Config) pemWarnings() (found Mistakes) {
 	}
 	for _, kind := range c.listeners() {
 		for _, a := range kind.addresses {
-			for _, flaw := range CheckCertificates(a).Flaws(time.Now()) {
+			for _, flaw := range CheckCertificates(a, CertificateCheck{}).Flaws(time.Now()) {
 				found = append(found, Mistake{Setting: kind.name, Text: flaw})
 			}
 		}

@@ -56,6 +56,7 @@ type monitor struct {
 	pusher   *pusher.Webhooks
 
 	checkLimits func() error
+	droppedLog  *atomic.Int64 // counts the lines that the log has lost
 
 	openSince atomic.Pointer[time.Time] // when the problem of proxyRisks began, or nil
 }
@@ -84,6 +85,7 @@ func (n *features) newMonitor(webhooks *pusher.Webhooks, erasure *erasure.Servic
 		hooks:       n.access.hooks,
 		pusher:      webhooks,
 		checkLimits: n.checkLimits,
+		droppedLog:  cmp.Or(n.program.DroppedLogLines, new(atomic.Int64)),
 	}
 }
 
@@ -137,7 +139,7 @@ func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report())
 
 // Risks implements admin.Monitor.
 func (m *monitor) Risks() []health.Problem {
-	problems := slices.Concat(m.jwt.risks(), m.proxyRisks(), m.certificateRisks())
+	problems := slices.Concat(m.jwt.risks(), m.proxyRisks())
 	if pending := m.settings.pending.Load(); pending != nil {
 		problems = append(problems, *pending)
 	}
@@ -181,6 +183,9 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	integer("gopush_draining", m.drain.activeFlag)
 	metrics.AddFailure("gopush_config_reload_failed", m.checkReloaded)
 	metrics.AddFailure("gopush_certificate_missing", m.acme.checkIssued)
+	metrics.AddFailure("gopush_certificate_flawed", m.certs.CheckFlaws)
+	metrics.AddFailure("gopush_certificate_rejected", m.gateway.CheckRejectingAddresses)
+	metrics.AddFailure(health.RejectedHandshakes, m.gateway.CheckRejectedHandshakes)
 	metrics.AddFailure("gopush_acme_failing", m.acme.checkOrders)
 	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.Err)
 	metrics.AddFailure("gopush_webpush_failing", m.sender.Err)
@@ -198,6 +203,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_client_share_used_up", func() error { return m.quota.Report().ExplainShares(health.FormatBytes) })
 	metrics.AddFailure("gopush_client_space_used_up", func() error { return m.quota.Report().ExplainRefusal(health.FormatBytes) })
 	integer("gopush_outbox_rejected_rows", m.outbox.RejectedRows)
+	integer("gopush_log_dropped_total", m.droppedLog.Load)
 
 	s := &m.hub.Stats
 	for outcome, count := range map[string]func() int64{
@@ -234,19 +240,6 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 		metrics.AddCheck("gopush_cluster_registry_healthy", m.member.cluster.Healthy)
 	}
 	return metrics
-}
-
-// certificateRisks returns the problems for certificates that lock clients out, or may do so.
-func (m *monitor) certificateRisks() (problems []health.Problem) {
-	for _, c := range m.certs.All {
-		if flaws, since := c.Flaws(); len(flaws) > 0 {
-			problems = append(problems, health.CertificateFlawed(since, c.Name, flaws))
-		}
-	}
-	if since, cause := m.gateway.CertificateRejection(); cause != "" {
-		problems = append(problems, health.CertificateRejected(since, cause))
-	}
-	return problems
 }
 
 // proxyRisks returns a problem if a proxy forwards clients that may read without a token, and logs

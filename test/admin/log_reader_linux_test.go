@@ -23,6 +23,10 @@ func TestNodeOutlivesTheReaderOfItsLog(t *testing.T) {
 				t.Fatal(err)
 			}
 			n := testkit.StartNodeWith(t, t.TempDir(), []string{"sh", "-c", `exec "$@" 2>"$0"`, pipe, testkit.BinaryPath()})
+			testkit.Eventually(t, "the node watches its metrics", func() bool {
+				nodes := n.Status().Nodes
+				return len(nodes) > 0 && nodes[0].State == "serving"
+			})
 			subscriber := n.Subscribe("k", "", "1")
 			if fate == "ended" {
 				syscall.Close(fd)
@@ -45,6 +49,7 @@ func TestNodeOutlivesTheReaderOfItsLog(t *testing.T) {
 
 			if fate == "ended" {
 				testkit.Eventually(t, "the lost lines are counted", func() bool { return n.MetricValue("gopush_log_dropped_total") >= 2 })
+				n.ExpectProblems("log_dropped")
 			}
 			if err := n.Stop(); err != nil {
 				t.Errorf("the node ended with %v", err)

@@ -128,25 +128,6 @@ func ProxyHeadersDiffer(since time.Time, limitsAddresses bool) Problem {
 	}
 }
 
-// CertificateFlawed returns the problem for certificate files that the node has loaded, although
-// they probably lock clients out.
-func CertificateFlawed(since time.Time, name string, flaws []string) Problem {
-	return Problem{
-		"certificate_flawed", Warning, since,
-		fmt.Sprintf("The certificate files of {node} for %s may lock clients out: %s.", name, strings.Join(flaws, "; ")),
-		"Correct the files. The node reads them again by itself.",
-	}
-}
-
-// CertificateRejected returns the problem for a certificate that most new clients reject. A scanner
-// can cause it on a quiet node, so it is only a note.
-func CertificateRejected(since time.Time, cause string) Problem {
-	return Problem{
-		"certificate_rejected", Note, since, "Most new TLS clients of {node} fail: " + cause + ".",
-		"Look for \"the TLS handshake failed\" in the log. Ignore this note if the addresses there are not those of your clients.",
-	}
-}
-
 // RedisWastesMemory returns the problem for a Redis on which the node cannot keep short mailboxes
 // small. There is no Prometheus alert for this problem, because it arises only when an operator
 // configures Redis.
@@ -176,7 +157,7 @@ func NoStatus(since time.Time) Problem {
 func Compare(a, b Problem) int {
 	// The order of the codes is their order of importance. "down" comes second, after
 	// "store_unhealthy", because a failed store is worse: no message can be stored at all.
-	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "restart_needed", "risky_setting", "certificate_flawed", "certificate_rejected", "proxy_headers_differ", "store_restricted", "redis_wastes_memory")
+	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "restart_needed", "risky_setting", "proxy_headers_differ", "store_restricted", "redis_wastes_memory")
 	return cmp.Or(
 		cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level)),
 		cmp.Compare(slices.Index(codes, a.Code), slices.Index(codes, b.Code)),

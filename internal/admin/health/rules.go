@@ -58,6 +58,9 @@ func outageRules() []rule {
 			"certificate_missing", 0, atLevel(Critical, detectFailure("gopush_certificate_missing", "Clients cannot connect to {node} with TLS")),
 			"An order usually takes a few seconds. If it fails, the problem acme_fails has the cause.",
 		}, {
+			"certificate_rejected", 0, detectRejectedCertificate,
+			`Look for "the TLS handshake failed" in the log. If the addresses there are those of your clients, check the certificate and its chain.`,
+		}, {
 			"link_down", 0, atLevel(Critical, detectLinkDown),
 			"Start the other node if it is down. Otherwise check the network, cluster.secret and the certificates.",
 		}, {
@@ -183,6 +186,9 @@ func backgroundRules() []rule {
 		}, {
 			"outbox_rejected", 0, atLevel(Warning, detectRejectedOutboxRows),
 			"Read the reasons in the table outbox_rejected. Correct the settings and push the messages again, or delete the rows.",
+		}, {
+			"log_dropped", 0, atLevel(Warning, detectDroppedLog),
+			"Repair the program or the disk that takes the node's standard error, or raise log_level.",
 		},
 	}
 }
@@ -197,6 +203,9 @@ func configurationRules() []rule {
 		}, {
 			"acme_fails", 0, atLevel(Warning, detectFailure("gopush_acme_failing", "{node} cannot obtain or renew its certificate")),
 			"Fix the cause. The node tries again within an hour, or at once after a restart.",
+		}, {
+			"certificate_flawed", 0, atLevel(Warning, detectFailure("gopush_certificate_flawed", "The certificate files of {node} may lock clients out")),
+			"Correct the files. The node reads them again by itself.",
 		}, {
 			"certificate_expires", 0, atLevel(Warning, detectExpiringCertificate),
 			"Replace the certificate files. The node loads the new files without a reload. With acme, see the problem acme_fails.",
@@ -382,6 +391,24 @@ func detectRejectedOutboxRows(m *Metrics) string {
 		return fmt.Sprintf("{node} could not push %.0f of the messages that were committed to the PostgreSQL outbox.", rows)
 	}
 	return ""
+}
+
+func detectDroppedLog(m *Metrics) string {
+	if !(m.rate(10*time.Minute, "gopush_log_dropped_total") > 0) {
+		return ""
+	}
+	return "The log of {node} has lost lines during the last 10 minutes, because they could not be written in time."
+}
+
+// RejectedHandshakes is the name of a check in Metrics that is not a Prometheus metric. It is like
+// gopush_certificate_rejected, but one client address is enough to make it fail.
+const RejectedHandshakes = "rejected handshakes"
+
+func detectRejectedCertificate(m *Metrics) (level, text string) {
+	if text := detectFailure("gopush_certificate_rejected", "Most new TLS clients of {node} fail")(m); text != "" {
+		return Critical, text
+	}
+	return Note, detectFailure(RejectedHandshakes, "Most TLS handshakes with {node} fail, but these come from few addresses, which may be scanners")(m)
 }
 
 func detectExpiringCertificate(m *Metrics) string {

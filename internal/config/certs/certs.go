@@ -45,7 +45,6 @@ type Certificate struct {
 type status struct {
 	err   error // why the previous certificate stays in use, or nil
 	flaws []string
-	since time.Time // when the flaws were found
 }
 
 // Files is the parsed content of a certificate's files. It is immutable.
@@ -104,7 +103,7 @@ func (c *Certificate) Use(loaded *Files) {
 // start, after a reload or a renewal, and as time passes. The caller holds c.mu.
 func (c *Certificate) apply() {
 	now, previous, next := time.Now(), c.current.Load(), c.newest
-	found := &status{err: c.readErr, flaws: next.check.Flaws(now), since: now}
+	found := &status{err: c.readErr, flaws: next.check.Flaws(now)}
 	invalid := next.checkValidity(now)
 	keepsPrevious := invalid != nil && previous != nil && previous.checkValidity(now) == nil
 	if keepsPrevious {
@@ -117,20 +116,12 @@ func (c *Certificate) apply() {
 	if found.err != nil && found.err.Error() != fmt.Sprint(known.err) {
 		c.log.Error("a certificate has changed and cannot be used; the previous certificate stays in use", "of", c.Name, "expires", next.expires, "err", found.err)
 	}
-	if slices.Equal(found.flaws, known.flaws) {
-		found.since = known.since
-	} else {
+	if !slices.Equal(found.flaws, known.flaws) {
 		for _, flaw := range found.flaws {
 			c.log.Warn("the files of a certificate may lock clients out", "of", c.Name, "cause", flaw)
 		}
 	}
 	c.status.Store(found)
-}
-
-// Flaws returns why the files of c may lock clients out, and since when that is known.
-func (c *Certificate) Flaws() (flaws []string, since time.Time) {
-	s := c.status.Load()
-	return s.flaws, s.since
 }
 
 // checkValidity returns an error if the files have a certificate that is not valid at that time.
@@ -171,7 +162,8 @@ func (c *Certificate) ReadFiles(addr config.Address) (*Files, error) {
 		return nil, fmt.Errorf("certificate of %s: %w", c.Name, err)
 	}
 	loaded.pair, loaded.expires, loaded.config.Certificates = pair, pair.Leaf.NotAfter, []tls.Certificate{pair}
-	loaded.check = config.CheckCertificates(addr)
+	previous := cmp.Or(c.current.Load(), new(Files))
+	loaded.check = config.CheckCertificates(addr, previous.check)
 	if addr.ClientCA == "" {
 		return loaded, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -112,10 +113,9 @@ func (l *listener) expect(name, problem string) {
 		l.t.Errorf("the certificate %q is served, want %q", got, name)
 	}
 
-	flaws, _ := l.Flaws()
-	got := strings.Join(flaws, "; ")
-	if err := l.set.Err(); err != nil {
-		got += err.Error()
+	got := ""
+	if err := errors.Join(l.set.CheckFlaws(), l.set.Err()); err != nil {
+		got = err.Error()
 	}
 	if !strings.Contains(got, problem) || (got == "") != (problem == "") {
 		l.t.Errorf("the status has %q, want %q", got, problem)
@@ -138,7 +138,7 @@ func TestFlawedFilesAreReportedUntilRepaired(t *testing.T) {
 		"another order":           {with(leaf.text + root.text + middle.text), "new", ""},
 		"the key in the chain":    {with(leaf.keyText + chain), "new", ""},
 		"a private root":          {with(sign(t, "new", root, -day, 90*day).text), "new", ""},
-		"a file that is cut off":  {with(chain[:len(chain)-90]), "new", "1 can be read"},
+		"a file that is cut off":  {with(chain[:len(chain)-90]), "new", "is incomplete"},
 		"a lost line":             {with(leaf.text + strings.Join(slices.Delete(strings.Split(middle.text, "\n"), 3, 4), "\n")), "new", "is damaged"},
 		"no intermediate":         {with(leaf.text), "new", "lacks the intermediate"},
 		"a wrong intermediate":    {with(leaf.text + sign(t, "former", root, -day, day).text), "new", "lacks the intermediate"},
@@ -168,6 +168,22 @@ func TestFlawedFilesAreReportedUntilRepaired(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The certificates of a private CA rarely link to their issuer.
+func TestRenewalThatLosesItsIntermediateIsReported(t *testing.T) {
+	t.Parallel()
+	root := sign(t, "root", nil, -day, day)
+	for problem, issuer := range map[string]*signed{"": root, "lacks the intermediate": sign(t, "middle", root, -day, day)} {
+		old, leaf := sign(t, "old", issuer, -day, day), sign(t, "new", issuer, -day, day)
+		l := listen(t, contents{old.text + issuer.text, old.keyText, root.text})
+		alone := contents{leaf.text, leaf.keyText, root.text}
+
+		l.renew(alone)
+		l.expect("new", problem)
+		l.reload(alone)
+		l.expect("new", problem)
 	}
 }
 

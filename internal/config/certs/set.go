@@ -2,7 +2,10 @@ package certs
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"slices"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -50,6 +53,20 @@ func (cs *Set) Watch(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// CheckFlaws returns an error if files that were loaded may lock clients out.
+func (cs *Set) CheckFlaws() error {
+	var flaws []string
+	for _, c := range cs.All {
+		flaws = append(flaws, c.status.Load().flaws...)
+	}
+	if len(flaws) == 0 {
+		return nil
+	}
+
+	slices.Sort(flaws) // Listeners often share their files.
+	return errors.New(strings.Join(slices.Compact(flaws), "; "))
 }
 
 // Err returns the error of the first certificate whose files have changed and cannot be used, or
