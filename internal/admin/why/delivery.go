@@ -74,8 +74,9 @@ func (f *Facts) traceConnection(d *delivery, index int, m *target) (received boo
 	case r.After >= m.id:
 		// The client resumed after the message's ID or a later ID. If it can only have learned that
 		// ID on its previous connection, the message must have arrived there too, because messages
-		// are sent in ID order.
-		if d.lastSent != nil && d.resumesLastSent(index) && mayHaveReceived(d.lastSent, r.After) {
+		// are sent in ID order. Another device may only have skipped a gap.
+		mayResume := d.lastSent != nil && (r.Device == d.lastSent.Device || !f.mayFollowGap(r, m))
+		if mayResume && d.resumesLastSent(index) && mayHaveReceived(d.lastSent, r.After) {
 			d.received, d.receivedAt = d.lastSent, maxTime(d.lastSent.Began, m.pushed)
 			return true
 		}

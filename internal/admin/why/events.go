@@ -152,6 +152,8 @@ func (f *Facts) describeProgress(m *target, d *delivery, r *records.Record) stri
 		return ", and received a newer message"
 	case r.After >= m.id && d.received != nil && !d.wasRead && !d.isReplaced:
 		return ", and already had the message"
+	case f.mayFollowGap(r, m):
+		return ", and started after this message"
 	case r.After == m.id:
 		return " with the ID of this message"
 	case r.After >= m.id:

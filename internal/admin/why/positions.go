@@ -77,6 +77,32 @@ func (f *Facts) proves(p *Position, m *target) bool {
 	return p.ID == m.id || p.ID > m.id && p.Device != message.DefaultDevice && f.wasStoredAt(m, p.Time)
 }
 
+// mayFollowGap reports whether the node may have started the subscription r after the message
+// because the message was gone. For a Centrifuge client, r.After is then the end of the gap instead
+// of an ID that the client has sent.
+func (f *Facts) mayFollowGap(r *records.Record, m *target) bool {
+	return r.Protocol == "centrifuge" && r.After >= m.id && m.isStored() && !f.wasStoredAt(m, r.Began)
+}
+
+// mayAcknowledgeGap reports whether the position p of a device of c may have reached the message
+// only because a pong has acknowledged a gap. Such a position proves nothing.
+func (f *Facts) mayAcknowledgeGap(c *client, p *Position, m *target) bool {
+	if p.IsReadMarker() {
+		return false
+	}
+
+	for _, r := range c.connections {
+		switch {
+		case r.Device != p.Device, endedBefore(r, m.pushed):
+		case f.mayFollowGap(r, m):
+			return !r.Began.After(p.Time) && c.findRead(m.id) == nil
+		case r.From < m.id && mayHaveReceived(r, m.id):
+			return false
+		}
+	}
+	return false
+}
+
 // countsByPosition reports whether the client's positions make it a recipient of the message,
 // whatever its connections were.
 func (f *Facts) countsByPosition(c *client, m *target) bool {
@@ -84,7 +110,7 @@ func (f *Facts) countsByPosition(c *client, m *target) bool {
 	cameLater := len(c.connections) > 0 && c.isNew(m) && !f.predatesRecords(m)
 	return slices.ContainsFunc(c.positions, func(p *Position) bool {
 		switch {
-		case p.hasMarked(m), f.proves(p, m):
+		case p.hasMarked(m), f.proves(p, m) && !f.mayAcknowledgeGap(c, p, m):
 			return true
 		case isSender, !m.isStored():
 			return false
@@ -110,6 +136,9 @@ func (f *Facts) tracePositions(d *delivery, m *target) {
 			continue
 		}
 		if !f.proves(p, m) && (p.ID < m.id || !wasNotSkipped) {
+			continue
+		}
+		if f.mayAcknowledgeGap(d.client, p, m) {
 			continue
 		}
 		if d.proof == nil || p.Time.Before(d.proof.Time) {
@@ -153,6 +182,9 @@ func (d *delivery) hasOnlyPositions(m *target) bool {
 // explainByPositions explains the outcome Waiting or Unknown if d.hasOnlyPositions is true.
 func (f *Facts) explainByPositions(m *target, found *deliveries, d *delivery) (text, advice string) {
 	name := d.client.name()
+	if d.outcome == Unknown && d.mayAlreadyHave(m) && f.mayFollowGap(d.notRequested, m) {
+		return "Not known: no record shows that the message was sent to " + name + ". It may have been gone when the client subscribed.", ""
+	}
 	if d.outcome == Unknown {
 		return "Not known: " + name + " has acknowledged a later message, but may have been offline until it was too late for this one.", ""
 	}

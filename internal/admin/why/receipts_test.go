@@ -52,6 +52,13 @@ func TestExplainWithPositions(t *testing.T) {
 	pump.Protocol = "tcp"
 	returned := tab("bob", minute, m2)
 	returned.After = m0
+	// The node starts this subscription after m1, and the next pong moves the position there.
+	tablet, atGap := onDevice(tab("bob", 4*time.Second, 0), "tablet"), position("bob", "tablet", m1)
+	tablet.After, tablet.From = m1, m1
+	tabletLater, tabletOnTCP := tablet, tablet
+	tabletLater.Began, tabletOnTCP.Protocol = afterNoon(minute), "tcp"
+	tabletLeft := closed(onDevice(tab("bob", -hour, m0), "tablet"), -minute, "peer_closed")
+	phoneBehind := position("bob", "phone", m0)
 	enrolled := position("bob", "", m2)
 	enrolled.EnrolledAt = m2
 	handled := position("ada", "main", m1)
@@ -112,6 +119,16 @@ func TestExplainWithPositions(t *testing.T) {
 		"a token over TCP":       {tabs{unnamed}, saved{tokenPosition}, nil, why.Delivered, []string{"Acknowledged by 198.51.100.23", "all=acknowledged;"}},
 		"a shared token":         {tabs{unnamed, anonymous}, saved{tokenPosition}, nil, why.Delivered, []string{"both clients", "all=sent;"}},
 		"a token, no records":    {nil, saved{tokenPosition}, noRecords, why.Delivered, []string{"the token 0000000700000001"}},
+
+		"gap, new device":       {tabs{tablet}, saved{atGap}, expired, why.Unknown, []string{"may have been gone", "all=; bob/=unknown bob/tablet=unknown", "started after this message"}},
+		"gap, returning device": {tabs{tabletLeft, tablet}, saved{atGap}, expired, why.Gone, []string{"all=; bob/=missed bob/tablet=missed"}},
+		"gap, second device":    {tabs{phone, tablet}, saved{phoneBehind, atGap}, expired, why.Delivered, []string{"all=sent;", "bob/tablet=unknown"}},
+		"gap, lost on another":  {tabs{proxied, tablet}, saved{phoneBehind, atGap}, expired, why.Unconfirmed, []string{"all=sent;"}},
+		"gap, new user":         {tabs{tablet}, saved{handled, atGap}, expired, why.Delivered, []string{`Acknowledged by user "ada".`}},
+		"no gap, still stored":  {tabs{tablet}, saved{atGap}, nil, why.Delivered, []string{"all=acknowledged;"}},
+		"no gap, older receipt": {tabs{tabletLater}, saved{atGap}, expired, why.Delivered, []string{"all=acknowledged;"}},
+		"no gap, sent before":   {tabs{onDevice(phone, "tablet"), tablet}, saved{atGap}, expired, why.Delivered, []string{"all=acknowledged;"}},
+		"no gap, TCP":           {tabs{tabletOnTCP}, saved{atGap}, expired, why.Delivered, []string{"all=acknowledged;"}},
 	} {
 		f := why.Facts{Now: afterNoon(hour), Stored: storedMessages(m0, m1, m2), Last: m2, Records: test.records, Positions: test.positions}
 		if test.change != nil {
