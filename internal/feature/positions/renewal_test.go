@@ -129,3 +129,39 @@ func TestRenewalKeepsTheTimeOfAReceipt(t *testing.T) {
 		}
 	})
 }
+
+func TestReconnectAfterARemovalRegistersTheDeviceForWakeUps(t *testing.T) {
+	forEachReconnect(t, func(f *fixture, h message.Holder, reconnect func()) {
+		if h.IsReadMarker() {
+			return // Loading an inbox creates no position.
+		}
+		reconnect()
+
+		// This is Service.Remove without Web Push, which the fixture lacks.
+		ctx := f.t.Context()
+		removeFromKey := func(user string) error {
+			_, err := f.service.stopWrites(ctx, "k", user)
+			if err == nil {
+				_, err = f.service.Forget(ctx, "k", user)
+			}
+			return err
+		}
+		for name, remove := range map[string]func() error{
+			"removing the user": func() error { return removeFromKey("ann") },
+			"removing everyone": func() error { return removeFromKey("") },
+			"erasing the user":  func() error { _, _, err := f.service.Erase(ctx, "ann"); return err },
+		} {
+			if err := remove(); err != nil {
+				f.t.Fatal(err)
+			}
+			f.expectList("k", "")
+
+			f.service.Renew("k", h, 0)
+			f.expectList("k", "ann/"+h.Device+"=0")
+			pages, err := f.service.Users(ctx, []UserQuery{{Key: "k", Limit: 10}})
+			if err != nil || len(pages[0].Users) != 1 {
+				f.t.Errorf("after %s, Users = %+v, %v; want ann", name, pages, err)
+			}
+		}
+	})
+}
