@@ -29,10 +29,12 @@ func TestSlowSubscriber(t *testing.T) {
 				slowWS.ReadUpgrade().ExpectText("+h\r\n")
 				ids := pushUntilSlow(t, n, 2)
 				expectRestAfterResume(t, n, slow, ids)
-				logged := func() int { return strings.Count(n.Stderr.String(), "slow") }
-				testkit.Eventually(t, "both slow connections in the log", func() bool { return logged() >= 2 })
-				if lines := logged(); lines != 2 {
-					t.Errorf("%d lines of slow connections, want 2:\n%s", lines, n.Stderr)
+
+				// The node logs at most one slow connection a second.
+				logged := func() int { return strings.Count(n.Stderr.String(), "closed a slow connection") }
+				testkit.Eventually(t, "a slow connection in the log", func() bool { return logged() > 0 })
+				if lines, closed := logged(), n.ClosedCount("slow"); lines > 2 || closed != 2 {
+					t.Errorf("%d lines about %v slow connections, want at most 2 about 2:\n%s", lines, closed, n.Stderr)
 				}
 			})
 		})
