@@ -63,17 +63,19 @@ func (c *Config) keepOf(at slot) time.Duration {
 func (c *Config) isStale(at slot, owned map[message.Holder]record) bool {
 	now, period := c.Now(), c.renewalPeriod()
 
-	// Only a write tells EraseUnused that a recently erased user has returned to a key.
-	if c.ErasedAt != nil && c.ErasedAt(at.holder.User).After(now.Add(-period)) {
-		return true
-	}
-
 	// registry.limitDevices evicts the device that was written longest ago. Near that limit, the
 	// writes must therefore show which devices are in use.
 	if len(owned) > c.Limits().MaxDevices/2 {
 		period = min(period, time.Hour)
 	}
 	return owned[at.holder].expires.Before(now.Add(c.keepOf(at) - period))
+}
+
+// isRecentlyErased reports whether each subscription of user must write its position. Only a write
+// tells EraseUnused that the user has returned to a key. Mere reads must not write, because the
+// node and backends also read the keys to which the user has not returned.
+func (c *Config) isRecentlyErased(user string) bool {
+	return c.ErasedAt != nil && c.ErasedAt(user).After(c.Now().Add(-c.renewalPeriod()))
 }
 
 // LongestKeep returns how long an unused position can last, unless messages extend its life.

@@ -198,7 +198,11 @@ func (s *Service) Position(ctx context.Context, g grant.Grant, h message.Holder)
 			s.writer.add(at, current, renewal) // The writer tries again, and reports what fails.
 		}
 	}
+
 	s.renew(at, owned)
+	if stored, isStored := owned[h]; isStored && s.cfg.isRecentlyErased(h.User) {
+		s.writer.add(at, stored.position, renewal)
+	}
 	if s.mayHaveStaleMarks(slot{at.key, at.owner()}, owned) {
 		_, _ = s.Load(ctx, g, at.owner()) // This renews the marks, which can also be done later.
 	}

@@ -63,7 +63,8 @@ func TestSkippedRenewalDoesNotShortenAPosition(t *testing.T) {
 	})
 }
 
-func TestLateErasureSparesAUserWhoHasReconnected(t *testing.T) {
+// Loading an inbox is no sign of a return, because the node also does that for the badge of a phone.
+func TestLateErasureSparesOnlyKeysWithANewSubscription(t *testing.T) {
 	forEachReconnect(t, func(f *fixture, h message.Holder, reconnect func()) {
 		erased := f.now()
 		f.service.cfg.ErasedAt = func(string) time.Time { return erased }
@@ -73,7 +74,11 @@ func TestLateErasureSparesAUserWhoHasReconnected(t *testing.T) {
 		if err := f.service.EraseUnused(f.t.Context(), "ann", erased); err != nil {
 			f.t.Fatal(err)
 		}
-		f.expectList("k", "ann/"+h.Device+"=1")
+		if h.IsReadMarker() {
+			f.expectList("k", "")
+		} else {
+			f.expectList("k", "ann/"+h.Device+"=1")
+		}
 	})
 }
 

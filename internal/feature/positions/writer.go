@@ -267,7 +267,7 @@ func (w *writer) checkAndWrite(ctx context.Context, batch []*update) error {
 		switch {
 		case !isStored:
 			missing = append(missing, i)
-		case u.reason == receipt || u.id > stored.id || w.cfg.isStale(u.slot, owned):
+		case u.reason == receipt || u.id > stored.id || w.cfg.isStale(u.slot, owned) || w.cfg.isRecentlyErased(u.holder.User):
 			items = w.registry.appendItems(items, u.slot, stored.merge(u.position), now)
 			written = append(written, i)
 		}
