@@ -33,7 +33,7 @@ func TestLargeFirstPagesKeepWithinTheBudget(t *testing.T) {
 			p.SetDeadline(time.Now().Add(4 * testkit.WaitTimeout))
 			reading.Go(func() {
 				if _, err := io.CopyN(io.Discard, p.Reader, messages*size); err != nil {
-					n.T.Error(fmt.Errorf("client %d: %w", i, err))
+					n.T.Error(fmt.Errorf("client %d: %w; the node has logged:\n%s", i, err, n.Stderr))
 				}
 			})
 		}
