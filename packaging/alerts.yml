@@ -135,7 +135,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} disconnects {{ $value | humanize }} slow clients per minute'
           description: >-
-            These clients do not read as fast as messages are pushed. The log names some of their keys. Push less to those keys, or raise the limit that "gopush top" names.
+            These clients do not read as fast as messages are pushed. The log names some of their keys. Push less to those keys, or raise the limit that the status names.
           manual: docs/operate/run.md#slow-clients
 
       # Some gap notices are normal: clients return late, or ask for all messages of a key whose oldest messages have expired.

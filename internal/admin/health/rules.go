@@ -108,7 +108,7 @@ func resourceRules() []rule {
 			"Do what the cause says before the limit is reached.",
 		}, {
 			"slow_clients", 0, atLevel(Warning, detectSlowClients),
-			"The log names some of their keys. Push less to those keys, or raise the limit that the cause names.",
+			"The log names some of their keys. Push less to those keys, or raise the limit that the status names.",
 		}, {
 			"disk_full_in_a_day", time.Hour, atLevel(Warning, detectFillingDisk),
 			"Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program is filling the disk.",
