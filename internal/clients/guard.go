@@ -106,8 +106,8 @@ func (g *Guard) Authorize(ctx context.Context, key, token string) (message.Verif
 	return pass, err
 }
 
-// verifyToken is like Authorize, but also accepts a connection token that lists the key. It puts the
-// result into c, and returns the options that useConnection returns.
+// verifyToken is like Authorize, but also accepts a connection token that lists the key. It puts
+// the result into c, and returns the options that useConnection returns.
 func (g *Guard) verifyToken(ctx context.Context, c *grant.Claim, token string) (_ auth.Options, err error) {
 	var cause error // why token does not open the key as a connection token, if that is known
 	if g.IsConnectionToken(token) {

@@ -18,8 +18,8 @@ type Receipts struct {
 
 const (
 	// receiptQueue is the queue in which the receipts of all keys wait for workers. When a fleet
-	// acknowledges a broadcast, it thus delays neither reads nor new subscribers. The first byte keeps
-	// the name apart from keys.
+	// acknowledges a broadcast, it thus delays neither reads nor new subscribers. The first byte
+	// keeps the name apart from keys.
 	receiptQueue = "\x00receipts"
 	// maxReceiptWait is long, because a refusal only makes a device send its receipt again. The
 	// queue predicts the wait from its last second, which is slow while a burst is still arriving.
@@ -27,9 +27,9 @@ const (
 )
 
 // Acknowledge moves the position of a device to id, with the credential of the client's only
-// subscription. The device must not be empty. The function "answer" appends the answer for an error,
-// or for nil once the position is durable. Receipts are answered in order, and do not delay other
-// output.
+// subscription. The device must not be empty. The function "answer" appends the answer for an
+// error, or for nil once the position is durable. Receipts are answered in order, and do not delay
+// other output.
 func (r Receipts) Acknowledge(s gateway.Session, device string, id int64, answer func(dst []byte, err error) []byte, do *gateway.Step) {
 	claim := claimOfSubscriber(s, gateway.Subscriber{Key: s.Names(gateway.Live)[0]})
 	claim.User, claim.Since = s.User(), r.Guard.Stamp()

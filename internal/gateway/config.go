@@ -129,8 +129,8 @@ type Limits struct {
 	FirstPacketTimeout time.Duration
 	MinHeartbeat       time.Duration
 
-	// MaxSocketMemory limits the bytes that the kernel uses for the output of all sockets; 0 means no
-	// limit. It has an effect only on Linux. See sockets.go.
+	// MaxSocketMemory limits the bytes that the kernel uses for the output of all sockets; 0 means
+	// no limit. It has an effect only on Linux. See sockets.go.
 	MaxSocketMemory int64
 }
 

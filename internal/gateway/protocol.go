@@ -76,8 +76,9 @@ type Step struct {
 	Key     string // empty for work on several keys
 
 	// Background lets the next requests start while Work waits or runs, and lets their immediate
-	// answers overtake its answer, which must be short. The Work of a connection still runs in order.
-	// A protocol that sets Background must set it for all Work, and must not use Push or Ask.
+	// answers overtake its answer, which must be short. The Work of a connection still runs in
+	// order. A protocol that sets Background must set it for all Work, and must not use Push or
+	// Ask.
 	Background bool
 
 	// Ask is like Work, but for work that waits for the application's backend. It takes no worker

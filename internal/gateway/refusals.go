@@ -111,7 +111,8 @@ func shortenKey(key string) string {
 	return longWord.ReplaceAllString(fmt.Sprintf("%.255s", key), "$1...")
 }
 
-// LogParameter is like LogMistake, but logs a warning if the client loses messages without a notice.
+// LogParameter is like LogMistake, but logs a warning if the client loses messages without a
+// notice.
 func (rl *refusalLog) LogParameter(m wire.Mistake, peer string) {
 	if !m.LosesMessages {
 		rl.LogMistake(m.Text, peer)

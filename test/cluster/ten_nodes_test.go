@@ -105,7 +105,7 @@ func (r *rollingLoad) pushWithoutRetries(ctx context.Context, key int, isBusy bo
 	}
 }
 
-// openPage connects a client that shows a list, and fails the test if it is told to reload.
+// openPage connects a client that shows a list, and fails the test if the list must reload.
 func openPage(m *testkit.Member) {
 	t := m.Cluster.T
 	var reading sync.WaitGroup

@@ -166,8 +166,8 @@ func (c *client) isBehind(m *target) bool {
 	return len(c.positions) > 0 && !slices.ContainsFunc(c.positions, func(p *Position) bool { return p.ID >= m.id })
 }
 
-// mayHaveReturnedInTime reports whether the client has resumed after the push, and has acknowledged a
-// later message. Nothing records when a message expires, so the client may have got this one too.
+// mayHaveReturnedInTime reports whether the client has resumed after the push, and has acknowledged
+// a later message. Nothing records when a message expires, so the client may have got this one too.
 func (d *delivery) mayHaveReturnedInTime(m *target) bool {
 	return d.outcome == Gone && d.returned != nil && len(d.client.positions) > 0 && !d.client.isBehind(m)
 }

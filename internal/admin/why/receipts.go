@@ -170,7 +170,8 @@ func (f *Facts) describeRecipients(n int, state State) string {
 	}[state]
 }
 
-// hasReaders reports whether people mark the key's messages as read. Machines only acknowledge them.
+// hasReaders reports whether people mark the key's messages as read. Machines only acknowledge
+// them.
 func (f *Facts) hasReaders() bool {
 	return f.Policy.IsInbox || slices.ContainsFunc(f.Positions, func(p Position) bool { return p.showsReading() })
 }

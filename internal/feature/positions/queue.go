@@ -13,10 +13,10 @@ const (
 	// maxUnwritten limits the positions in a queue for each reason, for example during an outage of
 	// the store. Further positions are dropped, and their devices get some messages again.
 	maxUnwritten = 250_000
-	// Writing a position is expensive if it is unchecked, that is, if it must be read first. So that
-	// one user cannot delay other users, at most maxUnchecked such positions of a user or token are
-	// queued for each reason, and at most maxChecksPerWrite of them are handled in one write. The
-	// rest wait for the next write.
+	// Writing a position is expensive if it is unchecked, that is, if it must be read first. So
+	// that one user cannot delay other users, at most maxUnchecked such positions of a user or
+	// token are queued for each reason, and at most maxChecksPerWrite of them are handled in one
+	// write. The rest wait for the next write.
 	maxUnchecked, maxChecksPerWrite = 10_000, 256
 )
 

@@ -63,7 +63,8 @@ func TestSkippedRenewalDoesNotShortenAPosition(t *testing.T) {
 	})
 }
 
-// Loading an inbox is no sign of a return, because the node also does that for the badge of a phone.
+// Loading an inbox is no sign of a return, because the node also does that for the badge of a
+// phone.
 func TestLateErasureSparesOnlyKeysWithANewSubscription(t *testing.T) {
 	forEachReconnect(t, func(f *fixture, h message.Holder, reconnect func()) {
 		erased := f.now()

@@ -38,8 +38,8 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 		// The SDKs hide unknown members of the answer, so a notice before it confirms the option.
 		do.Reply = c.format.appendReply(do.Reply, &reply{Push: &push{Message: &messagePush{[]byte(`{"` + streamsOption + `":true}`)}}})
 	}
-	// The random delay spreads pings over time. It is always short, because centrifuge-js resets its
-	// reconnect delay only at the first ping.
+	// The random delay spreads pings over time. It is always short, because centrifuge-js resets
+	// its reconnect delay only at the first ping.
 	c.SchedulePing(s, rand.N(minPingInterval)+time.Second)
 	answer.Connect = &connectResult{
 		Client: s.ClientID(), Version: serverVersion, Data: c.format.data(identity.Data),

@@ -50,7 +50,8 @@ func resumeID(c *Client) string {
 	return fmt.Sprint(c.After.ID)
 }
 
-// receiptPath returns a path whose clients subscribe once, and send each receipt on that connection.
+// receiptPath returns a path whose clients subscribe once, and send each receipt on that
+// connection.
 func receiptPath(name string, accepts CredentialKind, subscribe func(*Client) bool, send func(*link, string)) *Path {
 	isAnswer := regexp.MustCompile(`^[+-]k `).MatchString
 	return &Path{
