@@ -48,7 +48,8 @@ func (a *acknowledger) register(ctx context.Context, addrIndex int) (int64, erro
 	a.addrIndex.Store(int64(addrIndex))
 	p, err := a.post(ctx, 0)
 	if err != nil {
-		if err = fmt.Errorf("get the position of device %q: %w", a.cfg.Device, err); isRefusal(err) {
+		err = fmt.Errorf("get the position of device %q: %w", a.cfg.Device, err)
+		if isRefusal(err) {
 			err = permanentError{err}
 		}
 		return 0, err

@@ -77,7 +77,8 @@ func callOnce(ctx context.Context, cfg Config, method string, query url.Values) 
 	route := newAckRoute(&cfg, newTokenSource(&cfg))
 	defer route.close()
 	for i := range addrs {
-		if p, err = route.call(ctx, &addrs[i], method, query); err == nil || isRefusal(err) {
+		p, err = route.call(ctx, &addrs[i], method, query)
+		if err == nil || isRefusal(err) {
 			break
 		}
 	}

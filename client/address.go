@@ -84,7 +84,8 @@ func parseAddress(s, all string) (address, error) {
 // because they may be malformed.
 func redact(addrs string) string {
 	scheme, rest, ok := strings.Cut(addrs, "://")
-	if scheme += "://"; !ok || strings.ContainsAny(scheme, "@?#") {
+	scheme += "://"
+	if !ok || strings.ContainsAny(scheme, "@?#") {
 		scheme, rest = "", addrs
 	}
 	user, query := strings.LastIndex(rest, "@"), strings.IndexAny(rest, "?#")

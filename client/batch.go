@@ -124,7 +124,8 @@ func (b *batch) recordResults(results []batchResult) (retryErr error) {
 		}
 		hasRetry[push.Key] = true
 		b.maybeStored[i] = b.maybeStored[i] || r.Error.Unknown()
-		if b.remaining = append(b.remaining, i); retryErr == nil {
+		b.remaining = append(b.remaining, i)
+		if retryErr == nil {
 			retryErr = r.Error
 		}
 	}

@@ -56,7 +56,8 @@ func TestSubscriberContinuesWhenItsTokenExpires(t *testing.T) {
 			}
 			var got string
 			wantError(t, "Subscribe", client.Subscribe(ctx, cfg, func(m client.Message) error {
-				if got += string(m.Payload); len(got) == 3 {
+				got += string(m.Payload)
+				if len(got) == 3 {
 					cancel()
 				}
 				return nil

@@ -137,7 +137,8 @@ func readPage[T any](ctx context.Context, p *Publisher, op operation, member str
 	if err != nil {
 		return nil, "", err
 	}
-	if err = json.Unmarshal(page[member], &items); err == nil && page["next"] != nil {
+	err = json.Unmarshal(page[member], &items)
+	if err == nil && page["next"] != nil {
 		err = json.Unmarshal(page["next"], &next)
 	}
 	if err != nil {

@@ -21,7 +21,8 @@ func (s *subscription) registerDevice(ctx context.Context) error {
 		return nil
 	}
 	saved, err := s.acks.register(ctx, s.addrIndex)
-	if s.isRegistered = err == nil; s.isRegistered && !s.hasPosition {
+	s.isRegistered = err == nil
+	if s.isRegistered && !s.hasPosition {
 		s.lastID, s.hasPosition = saved, true
 	}
 	return err

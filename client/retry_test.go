@@ -319,7 +319,8 @@ func TestRefusalAfterLostResponseHasUnknownOutcome(t *testing.T) {
 			var err error
 			if tc.batch {
 				var results []client.Result
-				if results, err = p.PushAll(t.Context(), []client.Push{{Key: "k"}}); err == nil {
+				results, err = p.PushAll(t.Context(), []client.Push{{Key: "k"}})
+				if err == nil {
 					err = results[0].Err
 				}
 			} else {

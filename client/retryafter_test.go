@@ -51,7 +51,8 @@ func TestReconnectWaitsForRetryTime(t *testing.T) {
 				cfg.Backoff = func(attempt int) time.Duration { return time.Duration(attempt) * backoff }
 				var got []time.Duration
 				cfg.OnDisconnect = func(err error, pause time.Duration) {
-					if got = append(got, pause); len(got) == len(row.pauses) {
+					got = append(got, pause)
+					if len(got) == len(row.pauses) {
 						cancel()
 					}
 				}

@@ -231,7 +231,8 @@ func TestListsFetchPagesOnDemandAndEndWithTheError(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int32
 	p := newTestPublisher(t, "", func(w http.ResponseWriter, r *http.Request) {
-		if requests.Add(1); r.URL.Query().Has("after") {
+		requests.Add(1)
+		if r.URL.Query().Has("after") {
 			respondError(http.StatusForbidden, "api_key_rights")(w)
 		} else {
 			io.WriteString(w, `{"messages":[{"id":"1-0"}],"next":"1-0"}`)

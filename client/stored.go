@@ -58,7 +58,8 @@ func (p *Publisher) Messages(ctx context.Context, key string, r Range) iter.Seq2
 func (p *Publisher) DeleteMessages(ctx context.Context, key string, ids ...string) (deleted int, _ error) {
 	for group := range slices.Chunk(ids, maxNames) {
 		n, err := p.deleteMessages(ctx, key, group)
-		if deleted += n; err != nil {
+		deleted += n
+		if err != nil {
 			return deleted, err
 		}
 	}

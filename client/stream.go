@@ -74,7 +74,8 @@ func (p *Publisher) ReadStream(ctx context.Context, key string) iter.Seq2[[]byte
 		op.waits = true
 		for offset := "-1"; ; {
 			resp, err := do[response](ctx, p, op.withQuery(url.Values{"offset": {offset}, "live": {"long-poll"}}))
-			if offset = resp.header.Get("Stream-Next-Offset"); err == nil && offset == "" {
+			offset = resp.header.Get("Stream-Next-Offset")
+			if err == nil && offset == "" {
 				err = op.wrap(errProtocol)
 			}
 			if err == nil && len(resp.body) > 0 && !yield(resp.body, nil) {

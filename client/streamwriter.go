@@ -188,7 +188,8 @@ func (w *StreamWriter) end(reason string, sendEnd func() error) error {
 		w.mu.Lock()
 		w.isEnding = true
 		w.mu.Unlock()
-		if w.result = w.Flush(); w.result == nil {
+		w.result = w.Flush()
+		if w.result == nil {
 			w.result = sendEnd()
 			w.finish(cmp.Or(w.result, closedError(reason)))
 		}

@@ -320,7 +320,8 @@ func TestBackoffCountsConsecutiveAttempts(t *testing.T) {
 			return time.Duration(attempt+1) * time.Hour
 		}
 		cfg.OnDisconnect = func(err error, pause time.Duration) {
-			if pauses = append(pauses, pause); len(pauses) == 5 {
+			pauses = append(pauses, pause)
+			if len(pauses) == 5 {
 				cancel()
 			}
 		}

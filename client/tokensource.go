@@ -28,7 +28,8 @@ func (s *tokenSource) use(ctx context.Context, send func(token string) error) er
 			return fmt.Errorf("get a token: %w", err)
 		}
 		// For a key that is open to everybody, an expired token makes the client anonymous.
-		if err = send(token); isNew || s.fetch == nil || !errors.Is(err, ErrToken) && !errors.Is(err, ErrAnonymous) {
+		err = send(token)
+		if isNew || s.fetch == nil || !errors.Is(err, ErrToken) && !errors.Is(err, ErrAnonymous) {
 			return err
 		}
 		refused = token
@@ -40,7 +41,8 @@ func (s *tokenSource) use(ctx context.Context, send func(token string) error) er
 func (s *tokenSource) get(ctx context.Context, refused string) (token string, isNew bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if isNew = s.fetch != nil && (s.token == "" || s.token == refused); isNew {
+	isNew = s.fetch != nil && (s.token == "" || s.token == refused)
+	if isNew {
 		if s.token, err = s.fetch(ctx); err != nil {
 			s.token = ""
 		}

@@ -151,7 +151,8 @@ func TestOverWebSocket(t *testing.T) {
 					t.Errorf("subscribed with %v, want %v", query, want)
 				}
 				p.send("+h\r\n", "+g 500\r\n", messageJSON(`"x"`, next, 0), messageJSON(`"y"`, next+4, next))
-				if next, conns = next+8, conns+1; conns == 2 {
+				next, conns = next+8, conns+1
+				if conns == 2 {
 					p.Read(t.Context()) // Wait until the client closes the connection.
 				}
 				p.Close(websocket.StatusGoingAway, "restart")

@@ -41,7 +41,8 @@ func (p *Publisher) UserKeys(ctx context.Context, user, prefix string) iter.Seq2
 				}
 			}
 			isIncomplete = isIncomplete || page.Incomplete
-			if after = page.Next; after == "" {
+			after = page.Next
+			if after == "" {
 				break
 			}
 		}

@@ -29,7 +29,8 @@ func (w *leadingArg) Decode(ctx *kong.DecodeContext) error {
 	flags := true // false after "--"
 	for i := range tokens {
 		text, untyped := tokens[i].Value.(string)
-		if flags = flags && text != "--"; !flags || !untyped || tokens[i].Type != kong.UntypedToken || !strings.HasPrefix(text, "-") || text == "-" {
+		flags = flags && text != "--"
+		if !flags || !untyped || tokens[i].Type != kong.UntypedToken || !strings.HasPrefix(text, "-") || text == "-" {
 			continue
 		}
 		if !flagLike.MatchString(text) {

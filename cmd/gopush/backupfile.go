@@ -44,7 +44,8 @@ func fileExistsError(name string) error {
 // Write implements io.Writer.
 func (f *backupFile) Write(p []byte) (int, error) {
 	n, err := f.temporary.Write(p)
-	if f.unsynced += n; err == nil && f.unsynced >= syncBytes {
+	f.unsynced += n
+	if err == nil && f.unsynced >= syncBytes {
 		f.unsynced = 0
 		err = f.temporary.Sync()
 	}

@@ -153,7 +153,8 @@ func (p *copyProgress) show(phase transfer.Phase, counts transfer.Counts) {
 	for _, n := range counts {
 		done += n
 	}
-	if p.hasBegun = true; done == 0 {
+	p.hasBegun = true
+	if done == 0 {
 		p.status.clear()
 		fmt.Fprintln(p.out, [...]string{transfer.Clearing: "removing an unfinished copy", transfer.Copying: "copying", transfer.Comparing: "comparing"}[phase])
 		p.began, p.logged = time.Now(), time.Now()
@@ -171,7 +172,8 @@ func (p *copyProgress) show(phase transfer.Phase, counts transfer.Counts) {
 }
 
 func (p *copyProgress) printLocked(text string) {
-	if p.status.show("%s", text); p.status.out == nil && time.Since(p.logged) >= logInterval {
+	p.status.show("%s", text)
+	if p.status.out == nil && time.Since(p.logged) >= logInterval {
 		fmt.Fprintln(p.out, text)
 		p.logged = time.Now()
 	}

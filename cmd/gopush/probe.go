@@ -39,7 +39,8 @@ func (p probe) diagnoseAddresses(ctx context.Context, addrs string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for addr := range strings.SplitSeq(addrs, ",") {
-		if addr = strings.TrimSpace(addr); !strings.Contains(addr, "://") {
+		addr = strings.TrimSpace(addr)
+		if !strings.Contains(addr, "://") {
 			addr = p.scheme + "://" + addr
 		}
 		at, err := url.Parse(addr)

@@ -158,7 +158,8 @@ func (s *subCmd) print(ctx context.Context, out io.Writer, messages <-chan print
 		select {
 		case job := <-messages:
 			_, err := fmt.Fprintln(out, s.formatMessage(job.Message))
-			if job.done <- err; err != nil {
+			job.done <- err
+			if err != nil {
 				return err
 			}
 		case <-ctx.Done():

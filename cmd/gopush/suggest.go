@@ -26,7 +26,8 @@ func suggestCommands(c config.Config, addrs node.Addrs) (lines []string) {
 		lines = append(lines, "# Add --tls-cert FILE --tls-key FILE (for curl: --cert FILE --key FILE): clients need a certificate here.")
 	}
 	if c.Auth == "token" {
-		if subscribe = subscribe && push; subscribe {
+		subscribe = subscribe && push
+		if subscribe {
 			token := programName() + " token" + admin.flags("--admin", "https://", defaults.Admin[0]) + " hello"
 			lines = append(lines, localShell.exportOutput("GOPUSH_TOKEN", token))
 		}

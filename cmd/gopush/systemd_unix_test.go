@@ -83,7 +83,8 @@ func TestUnitDoesNotRestartAfterInvalidConfiguration(t *testing.T) {
 	}
 	s := startNode(t)
 	s.signal(t, syscall.SIGTERM)
-	if _ = s.Wait(); u.wouldRestart(t, s.cmd.ProcessState) {
+	_ = s.Wait()
+	if u.wouldRestart(t, s.cmd.ProcessState) {
 		t.Errorf("after SIGTERM the node ended with %q, which the unit restarts", s.cmd.ProcessState)
 	}
 }

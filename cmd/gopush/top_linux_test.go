@@ -39,7 +39,8 @@ func TestTopRedrawsATerminalAndRestoresIt(t *testing.T) {
 		var all strings.Builder
 		for !strings.Contains(all.String(), "the end\r\n") {
 			line, err := shown.ReadString('\n')
-			if all.WriteString(line); err != nil {
+			all.WriteString(line)
+			if err != nil {
 				break
 			}
 		}

@@ -116,7 +116,8 @@ func (c *userDisconnectCmd) Run(ctx context.Context, app *kong.Kong, line comman
 	if err != nil {
 		return err
 	}
-	if _, err = fmt.Fprintf(app.Stdout, "closed %s\n", formatCount(done.Closed, "connection")); err == nil && len(done.Missing) > 0 {
+	_, err = fmt.Fprintf(app.Stdout, "closed %s\n", formatCount(done.Closed, "connection"))
+	if err == nil && len(done.Missing) > 0 {
 		err = errors.New("the user may still be connected to the nodes that have not answered: " + strings.Join(done.Missing, ", "))
 	}
 	return err

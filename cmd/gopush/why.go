@@ -86,7 +86,8 @@ func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 		// Ask about an arbitrary message, because that response lists similar keys.
 		q.Set("id", message.FormatID(message.IDAt(time.Now())))
 		other := new(explanation)
-		if _, err = c.query(ctx, app, line, "/v1/why?"+q.Encode(), other); err == nil && len(other.Similar) > 0 {
+		_, err = c.query(ctx, app, line, "/v1/why?"+q.Encode(), other)
+		if err == nil && len(other.Similar) > 0 {
 			fmt.Fprintln(app.Stderr, "gopush: similar keys are "+escapeCell(strings.Join(other.Similar, ", ")))
 		}
 	}
@@ -166,7 +167,8 @@ func (o *outcomes) isDelivered() bool {
 // print prints a line for each message.
 func (o *outcomes) print(out, errs io.Writer) error {
 	if o.Note != "" {
-		if fmt.Fprintln(out, escapeCell(o.Note)); o.IsUnused {
+		fmt.Fprintln(out, escapeCell(o.Note))
+		if o.IsUnused {
 			fmt.Fprintln(errs, "gopush: no client has subscribed to this key")
 		}
 	} else if len(o.Messages) == 0 {

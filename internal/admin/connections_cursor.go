@@ -34,7 +34,8 @@ func parseConnectionID(id string) (p connectionCursor, ok bool) {
 
 func parseCursor(s string) (p connectionCursor, ok bool) {
 	rank, id, _ := strings.Cut(s, ":")
-	if p, ok = parseConnectionID(id); !ok {
+	p, ok = parseConnectionID(id)
+	if !ok {
 		return p, false
 	}
 	var err error

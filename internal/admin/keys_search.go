@@ -57,7 +57,8 @@ func (f *keySearch) findBusiest(ctx context.Context) (err error) {
 	before := 0
 	idleAfter, isIdle := strings.CutPrefix(f.After, idleCursorPrefix)
 	if f.After != "" && (!isIdle || !f.Idle) {
-		if before, err = strconv.Atoi(f.After); err != nil || before < 0 {
+		before, err = strconv.Atoi(f.After)
+		if err != nil || before < 0 {
 			return errBadCursor
 		}
 	}
@@ -104,7 +105,8 @@ func (f *keySearch) findIdle(ctx context.Context, after string, busy map[string]
 		}
 		f.missing = append(f.missing, named.missing...)
 		f.found = append(f.found, slices.DeleteFunc(named.found, func(key string) bool { return busy[key] })...)
-		if after = named.next; after == "" {
+		after = named.next
+		if after == "" {
 			return nil
 		}
 	}
@@ -125,7 +127,8 @@ func (f *keySearch) findByName(ctx context.Context) error {
 	after, isSubscribed := strings.CutPrefix(f.After, subscribedCursorPrefix)
 	if !isSubscribed {
 		var isStored bool
-		if after, isStored = strings.CutPrefix(f.After, storedCursorPrefix); !isStored && f.After != "" {
+		after, isStored = strings.CutPrefix(f.After, storedCursorPrefix)
+		if !isStored && f.After != "" {
 			return errBadCursor
 		}
 		if more, err := f.findStored(ctx, after); more || err != nil {
@@ -148,7 +151,8 @@ func (f *keySearch) findStored(ctx context.Context, after string) (more bool, er
 		f.found = append(f.found, keys...)
 		slices.Sort(f.found)
 		f.found = slices.Compact(f.found)
-		if after = next; after == "" {
+		after = next
+		if after == "" {
 			return false, nil
 		}
 		if f.isFull() {
@@ -179,7 +183,8 @@ func (f *keySearch) findSubscribed(ctx context.Context, after string) error {
 			return err
 		}
 		for i, key := range names {
-			if after = key; !infos[i].Exists {
+			after = key
+			if !infos[i].Exists {
 				f.found = append(f.found, key)
 			}
 			if len(f.found) == f.Limit {

@@ -149,7 +149,8 @@ func (o *openConnections) readNextPage(ctx context.Context, g *gateway.Gateway) 
 			o.byID[r.Connection] = r
 		}
 	}
-	if o.pages++; len(found) < gateway.MaxFound {
+	o.pages++
+	if len(found) < gateway.MaxFound {
 		o.isComplete = true
 		return nil
 	}

@@ -36,7 +36,8 @@ func (c *healthService) serveCharts(r *http.Request) (any, error) {
 	}
 	minutes := 15
 	if s := q.Get("minutes"); s != "" {
-		if minutes, err = strconv.Atoi(s); err != nil || minutes < 1 || minutes > maxMinutes {
+		minutes, err = strconv.Atoi(s)
+		if err != nil || minutes < 1 || minutes > maxMinutes {
 			return nil, web.BadParameter("minutes is a number from 1 to %d", maxMinutes)
 		}
 	}

@@ -138,10 +138,12 @@ func notificationsOf(r *wake.Report) (all []why.Notification) {
 }
 
 func withResult(n why.Notification, r *notify.Result) why.Notification {
-	if n.Skip = r.Skip; wasNeverTried(r) {
+	n.Skip = r.Skip
+	if wasNeverTried(r) {
 		return n
 	}
-	if n.State, n.Status, n.Error = why.Accepted, r.Status, r.Error; r.Error != "" {
+	n.State, n.Status, n.Error = why.Accepted, r.Status, r.Error
+	if r.Error != "" {
 		n.State = why.Failed
 	}
 	n.Reason, n.IsRetried, n.IsRemoved = r.Reason, r.IsRetried, r.IsRemoved

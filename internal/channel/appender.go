@@ -136,7 +136,8 @@ type keyBatch struct {
 func (a *appender) run(h *Hub, b *batch) {
 	var channels []*Channel
 	for {
-		if channels = a.queue.take(channels, maxBatchChannels); len(channels) == 0 {
+		channels = a.queue.take(channels, maxBatchChannels)
+		if len(channels) == 0 {
 			b.timer.stop()
 			return
 		}
@@ -189,7 +190,8 @@ func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
 		w.entries, entries = entries[:n], entries[n:]
 		w.results, results = results[:n], results[n:]
 		posted, conflict := a.applyResults(h, w)
-		if touched |= posted; conflict {
+		touched |= posted
+		if conflict {
 			conflicts = append(conflicts, w.location)
 		}
 	}

@@ -26,7 +26,8 @@ func (a *appender) store(ctx context.Context, h *Hub, entries []store.Entry, dea
 	var items []store.Item
 	if h.features.Index != nil {
 		var end func([]error)
-		if unlisted, items, end = h.features.Index.BeginAppend(entries); end != nil {
+		unlisted, items, end = h.features.Index.BeginAppend(entries)
+		if end != nil {
 			defer func() { end(results) }()
 		}
 	}
@@ -84,7 +85,8 @@ func appendExcept(ctx context.Context, s store.Store, entries []store.Entry, fai
 		if failed[entries[i].Key] {
 			continue
 		}
-		if results[i] = stored[next]; results[i] == nil {
+		results[i] = stored[next]
+		if results[i] == nil {
 			entries[i] = others[next]
 		}
 		next++

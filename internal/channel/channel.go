@@ -286,7 +286,8 @@ func (c *Channel) removeListener(sink SinkID) {
 	if s == nil {
 		panic("channel: leave without join")
 	}
-	if s.count--; s.count == 0 && s != &c.slot {
+	s.count--
+	if s.count == 0 && s != &c.slot {
 		x := c.extra
 		*s = x.slots[len(x.slots)-1]
 		x.slots = x.slots[:len(x.slots)-1]

@@ -208,7 +208,8 @@ func checkChainFrom(t *testing.T, got []message.Message, id, stored int64) {
 		if m.Prev != stored {
 			t.Fatalf("message %d has prev %d, the last stored ID is %d", i, m.Prev, stored)
 		}
-		if id = m.ID; m.Stored() {
+		id = m.ID
+		if m.Stored() {
 			stored = m.ID
 		}
 	}

@@ -143,7 +143,8 @@ func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, 
 	}
 	for i := range found {
 		posted, emitted := e.emitToKey(c, &found[i])
-		if touched |= posted; emitted && isOwnAppend {
+		touched |= posted
+		if emitted && isOwnAppend {
 			posted, _ = e.postPatterns(&found[i])
 			touched |= posted
 		}

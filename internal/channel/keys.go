@@ -49,7 +49,8 @@ func (h *Hub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 // keeps its data.
 func (h *Hub) keyInfo(ctx context.Context, key string, info store.Info, err error) (message.KeyInfo, error) {
 	if err == nil && info.IsStream && h.features.Streams != nil {
-		if info.First, err = h.features.Streams.FirstID(ctx, key); info.First == 0 {
+		info.First, err = h.features.Streams.FirstID(ctx, key)
+		if info.First == 0 {
 			info.Length, info.Exists = 0, false
 		}
 	}

@@ -23,7 +23,8 @@ func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner
 		owner := e.owner.Load()
 		owned, info, err := (*store.OwnedError)(nil), store.Info{}, error(&store.OwnedError{})
 		if owner.Epoch > 0 {
-			if info, err = l.claims.Do(ctx, store.KeyClaim{Key: key, Owner: *owner}); errors.As(err, &owned) {
+			info, err = l.claims.Do(ctx, store.KeyClaim{Key: key, Owner: *owner})
+			if errors.As(err, &owned) {
 				h.Stats.ClaimsRefused.Add(1)
 			}
 		}

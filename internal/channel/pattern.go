@@ -65,7 +65,8 @@ func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Chann
 	list := slices.Clone(p.all())
 	i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel.key == text })
 	if i < 0 {
-		if i = len(list); i >= p.maxPatterns {
+		i = len(list)
+		if i >= p.maxPatterns {
 			return nil, 0, fmt.Errorf("%w: %d", ErrTooManyPatterns, p.maxPatterns)
 		}
 		list = append(list, patternSnapshot{channel: &Channel{key: text, isPattern: true}})
@@ -123,7 +124,8 @@ func (p *patternSet) setRemoteSubscribers(sink SinkID, c *Channel, n int) {
 func (p *patternSet) updateSnapshot(c *Channel) {
 	list := slices.Clone(p.all())
 	if i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel == c }); i >= 0 {
-		if list[i] = c.patternSnapshot(); c.listeners() == 0 {
+		list[i] = c.patternSnapshot()
+		if c.listeners() == 0 {
 			list = slices.Delete(list, i, i+1)
 		}
 		p.list.Store(&list)

@@ -62,7 +62,8 @@ func (b *pushCounts) decay(now time.Time) {
 		return
 	}
 	for i := range b.pushes {
-		if b.pushes[i] >>= uint64(period - b.lastDecay); b.pushes[i] == 0 {
+		b.pushes[i] >>= uint64(period - b.lastDecay)
+		if b.pushes[i] == 0 {
 			b.hashes[i], b.keys[i] = 0, ""
 		}
 	}

@@ -192,7 +192,8 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 			continue
 		}
 		if !known {
-			if last, known, err = r.lastStoredUpTo(ctx, key, upTo); known && !r.cacheLastStored(h, key, upTo, last) {
+			last, known, err = r.lastStoredUpTo(ctx, key, upTo)
+			if known && !r.cacheLastStored(h, key, upTo, last) {
 				continue
 			}
 		}
@@ -351,7 +352,8 @@ func (r *reader) confirmedInfo(ctx context.Context, h *Hub, key string) (store.I
 		if err != nil || info.Last == missing {
 			return info, err
 		}
-		if err = r.confirmLast(ctx, h, key, info.Last); err != store.ErrStaleRead {
+		err = r.confirmLast(ctx, h, key, info.Last)
+		if err != store.ErrStaleRead {
 			return info, err
 		}
 		missing = info.Last

@@ -62,7 +62,8 @@ func TestResumeShortAgreesWithResume(t *testing.T) {
 		for range random.IntN(6) {
 			payload := strings.Repeat("x", []int{1, 1, 1, 40 << 10}[random.IntN(4)])
 			r := publish(t, h, push(key, payload, time.Duration(random.IntN(4))*time.Hour))[0]
-			if positions = append(positions, r.ID); random.IntN(4) == 0 {
+			positions = append(positions, r.ID)
+			if random.IntN(4) == 0 {
 				_, _ = h.Delete(t.Context(), key, r.ID)
 			}
 		}

@@ -65,7 +65,8 @@ func (c *Channel) markRelay() {
 // Hub.RecentID). Stored messages between that time and the owner's beginning are read from the
 // store later.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
-	if r.becomeRelay(c); c.state&positioned == 0 && c.listeners() == 0 {
+	r.becomeRelay(c)
+	if c.state&positioned == 0 && c.listeners() == 0 {
 		// This assignment may lower c.highWater to h.RecentID(). It must not go below the ID of the
 		// last stored message that the channel has already sent to subscribers. A resuming client
 		// reads the store only up to c.highWater, so it would otherwise miss that message without

@@ -810,7 +810,8 @@ func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 					subscribe(t, home, homeSink, "k", 1)
 				}
 				ch, _, upTo, err := owner.SubscribeNode(t.Context(), at.id, "k", home.StartRelay("k"), 1)
-				if feed = ch; err != nil {
+				feed = ch
+				if err != nil {
 					t.Fatal(err)
 				}
 				home.BeginFeed("k", upTo)
@@ -1009,7 +1010,8 @@ func testDeliveryAcrossOwners(t *testing.T, random *rand.Rand) {
 	for i, m := range all {
 		var got []message.Message
 		for deadline := time.Now().Add(testTimeout); ; time.Sleep(time.Millisecond) {
-			if got = m.sink.postedTo(channels[i]); len(got) > 0 && got[len(got)-1].ID >= last.ID {
+			got = m.sink.postedTo(channels[i])
+			if len(got) > 0 && got[len(got)-1].ID >= last.ID {
 				break
 			}
 			if time.Now().After(deadline) {

@@ -121,7 +121,8 @@ func (h *Hub) unschedule(at location) (touched SinkSet) {
 		h.loader.retryLater(h, c)
 	}
 	x := c.extra
-	if c.freeExtraIfEmpty(); x != nil && c.extra == nil {
+	c.freeExtraIfEmpty()
+	if x != nil && c.extra == nil {
 		*x = extra{}
 		h.spareExtras.Put(x)
 	}

@@ -50,7 +50,8 @@ func TestStartReturnsImmediateReceipts(t *testing.T) {
 	if len(got) != 3 || got[0].Subscribers != 1 || got[0].Err != nil || got[1].Err != nil || got[2].Err == nil {
 		t.Errorf("Start = %+v, want a receipt with one subscriber, one with none, and an error", got)
 	}
-	if h.Flush(posted); len(flushes) != 1 || len(sinks[1].postedTo(c)) != 2 {
+	h.Flush(posted)
+	if len(flushes) != 1 || len(sinks[1].postedTo(c)) != 2 {
 		t.Errorf("%d messages posted, the sink flushed %d times; want 2 and 1", len(sinks[1].postedTo(c)), len(flushes))
 	}
 }

@@ -57,7 +57,8 @@ func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
 // finish passes the receipt of p to Streams. It reports whether the request is answered. If not,
 // the request has been started again.
 func (s *streamRequest) finish(p *pendingPush) (isAnswered bool) {
-	if s.write.Finish(p.receipt); errors.Is(p.receipt.Err, message.ErrStreamChanged) {
+	s.write.Finish(p.receipt)
+	if errors.Is(p.receipt.Err, message.ErrStreamChanged) {
 		go s.hub.serveStreamRequest(p, s.request)
 		return false
 	}
@@ -84,7 +85,8 @@ func (w *keyBatch) awaitsLastStored(p *pendingPush) bool {
 	if p.push.After <= w.channel.lastStored {
 		return false
 	}
-	if w.channel.state |= needsSync; p.requeues < maxRequeues {
+	w.channel.state |= needsSync
+	if p.requeues < maxRequeues {
 		w.requeue([]*pendingPush{p})
 	} else {
 		p.fail(message.ErrStreamChanged)
@@ -94,7 +96,8 @@ func (w *keyBatch) awaitsLastStored(p *pendingPush) bool {
 
 // setStream records whether the key of c is a stream. The caller holds the bucket's lock.
 func (c *Channel) setStream(is bool) {
-	if c.state &^= isStream; is {
+	c.state &^= isStream
+	if is {
 		c.state |= isStream
 	}
 }

@@ -48,7 +48,8 @@ func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 			if !message.Match(pattern, key) {
 				continue
 			}
-			if keys = append(keys, key); len(keys) == limit {
+			keys = append(keys, key)
+			if len(keys) == limit {
 				return keys
 			}
 		}
@@ -63,7 +64,8 @@ func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 func (h *Hub) SubscribedAfter(prefix, after string, limit int) (keys []string) {
 	last := "" // the highest key that can still be in the result; empty until enough keys are found
 	truncate := func() {
-		if slices.Sort(keys); len(keys) > limit {
+		slices.Sort(keys)
+		if len(keys) > limit {
 			keys = keys[:limit]
 			last = keys[limit-1]
 		}

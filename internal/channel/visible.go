@@ -139,7 +139,8 @@ func (g visibleGroups) filter(ctx context.Context, key, group string, found []me
 	if err != nil || !hasStream(found) {
 		return found, err
 	}
-	if found, err = g.hub.visible(ctx, key, found, nil); err == nil && len(found) == 0 {
+	found, err = g.hub.visible(ctx, key, found, nil)
+	if err == nil && len(found) == 0 {
 		err = message.ErrNoKey
 	}
 	var control []int64

@@ -18,7 +18,8 @@ import (
 // The device may be the zero value.
 func (*Service) Confine(s gateway.Session, device Device) {
 	c := clientOf(s)
-	if c.isIdentified, c.isConfined = true, true; device != (Device{}) {
+	c.isIdentified, c.isConfined = true, true
+	if device != (Device{}) {
 		c.ensureExtra().device = device
 	}
 	s.SetListenOnly()
@@ -50,7 +51,8 @@ func (sv *Service) IsRemoved(user, key string, since grant.Stamp) bool {
 // pongs also cancel the user's wake-ups in those keys.
 func (sv *Service) SignIn(s gateway.Session, identity message.Identity) {
 	wasAnonymous := s.User() == ""
-	if s.SetIdentity(identity); wasAnonymous {
+	s.SetIdentity(identity)
+	if wasAnonymous {
 		s.ReportUser()
 	}
 	s.Prove()
@@ -65,7 +67,8 @@ func (sv *Service) SignIn(s gateway.Session, identity message.Identity) {
 // sender in push.Meta, which must not be nil. The push counts towards the limits of the given user,
 // or of the client's address if user is empty.
 func (sv *Service) PublishGranted(s gateway.Session, push message.Push, user string, answer Answer, do *gateway.Step) error {
-	if do.Later = !s.HasInboxSpace(); do.Later {
+	do.Later = !s.HasInboxSpace()
+	if do.Later {
 		return ErrPending
 	}
 	if limit := s.Limits().MaxMessageBytes; limit > 0 && len(push.Payload) > limit {

@@ -34,10 +34,12 @@ func (sv *Service) Due(s gateway.Session, do *gateway.Step) (mustPing bool) {
 		do.Close = gateway.FirstPacketTimeout
 		return false
 	}
-	if sv.expire(s, c, do); do.Close != 0 {
+	sv.expire(s, c, do)
+	if do.Close != 0 {
 		return false
 	}
-	if mustPing = s.Now() >= s.Period(); !mustPing {
+	mustPing = s.Now() >= s.Period()
+	if !mustPing {
 		c.schedule(s)
 	}
 	return mustPing
@@ -89,7 +91,8 @@ func (c *Client) HasExpired() bool { return time.Now().Unix() >= c.nextExpiry() 
 // expireAt sets the time at which the connection expires. The zero time, or a time too far in the
 // future, means never.
 func (c *Client) expireAt(s gateway.Session, t time.Time) {
-	if c.expires = 0; !t.IsZero() && t.Unix() <= math.MaxUint32 {
+	c.expires = 0
+	if !t.IsZero() && t.Unix() <= math.MaxUint32 {
 		c.expires = uint32(max(t.Unix(), 1))
 	}
 	c.schedule(s)

@@ -135,7 +135,8 @@ func (g *Guard) limitResume(j *gateway.Join) bool {
 	if !j.Resume && j.Device == "" {
 		return true
 	}
-	switch g.readOverride(&j.Claim, j.Token); {
+	g.readOverride(&j.Claim, j.Token)
+	switch {
 	case g.MayResume(j.Claim):
 		return true
 	case j.Now && j.Device == "":

@@ -156,7 +156,8 @@ func (h *HTTP) User(r *http.Request) (pass message.VerifiedToken, err error) {
 	if err := h.Users.CatchUp(ctx); err != nil {
 		return pass, err
 	}
-	if pass, err = h.Guard.JWT.Confirm(pass); err == nil && !h.Users.Accept(pass.User(), pass.Bearer.IssuedAt) {
+	pass, err = h.Guard.JWT.Confirm(pass)
+	if err == nil && !h.Users.Accept(pass.User(), pass.Bearer.IssuedAt) {
 		err = auth.ErrRevoked
 	}
 	return pass, err

@@ -57,7 +57,8 @@ func (sv *Service) Authenticate(s gateway.Session, r *ConnectRequest, do *gatewa
 	case hasToken && isFirst && sv.guard.JWT.IsQuick(r.Token):
 		c.checked = sv.checkToken(context.Background(), r.Token)
 	case !hasToken && sv.guard.Hooks.Has(hooks.Connect):
-		if c.checked = nil; !isFirst {
+		c.checked = nil
+		if !isFirst {
 			do.Close = gateway.BadCommand
 			return nil, ErrInvalid
 		}
@@ -110,7 +111,8 @@ func (sv *Service) verify(s gateway.Session, token string, do *gateway.Step) (*I
 	// JWT keys changed during the check and the signer is no longer trusted, the code below checks
 	// the token again.
 	case id != nil && (id.ByHook || id.err != nil || sv.guard.JWT.Trusts(id.Signer)):
-		if id.checkChannels(s.Limits(), sv.guard.Access().Namespaces); id.err != nil {
+		id.checkChannels(s.Limits(), sv.guard.Access().Namespaces)
+		if id.err != nil {
 			return nil, c.refuseIdentity(s, id, token, do)
 		}
 		return id, nil
@@ -177,7 +179,8 @@ func (sv *Service) Identify(s gateway.Session, id *Identity, r *ConnectRequest, 
 	if r.Device != (Device{}) {
 		c.ensureExtra().device = r.Device
 	}
-	if s.SetListenOnly(); id.Signer != 0 || id.User != "" {
+	s.SetListenOnly()
+	if id.Signer != 0 || id.User != "" {
 		s.Prove()
 	}
 	refreshAt = sv.useIdentity(s, id)
@@ -200,7 +203,8 @@ func (sv *Service) useIdentity(s gateway.Session, id *Identity) (refreshAt time.
 	c.setMeta(id.Meta)
 	c.hasNoCredential = id.Signer == 0 && !id.ByHook
 	c.signer, c.serverRefreshes = id.Signer, id.ByHook || sv.guard.Hooks.Has(hooks.Refresh)
-	if c.expireAt(s, id.Expires); c.serverRefreshes {
+	c.expireAt(s, id.Expires)
+	if c.serverRefreshes {
 		return time.Time{}
 	}
 	return refreshTime(id.Expires)

@@ -45,7 +45,8 @@ func (sv *Service) Joined(s gateway.Session, joins []gateway.Join, report func(S
 			return false
 		}
 		result := Subscribed{ID: sub.ID, Note: sub.Note, Join: j, IsRefresh: sub.isRefresh}
-		if result.Err = sv.complete(s, sub, &result); sub.done != nil {
+		result.Err = sv.complete(s, sub, &result)
+		if sub.done != nil {
 			sub.done(result.Err)
 		}
 		expires = expires || !sub.endsAt.IsZero()

@@ -18,7 +18,8 @@ import (
 // Publish pushes a message of the client, after asking the publish hook if the key needs that. It
 // copies the payload.
 func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer Answer, do *gateway.Step) error {
-	if do.Later = !s.HasInboxSpace(); do.Later {
+	do.Later = !s.HasInboxSpace()
+	if do.Later {
 		return ErrPending
 	}
 	if err := sv.checkKey(s, key); err != nil {
@@ -124,7 +125,8 @@ type heldPublish struct {
 // time, so that their messages keep their order. The gateway limits the length of the queue.
 func (sv *Service) queuePublish(s gateway.Session, held heldPublish) {
 	extra := clientOf(s).ensureExtra()
-	if extra.publishes = append(extra.publishes, held); len(extra.publishes) == 1 {
+	extra.publishes = append(extra.publishes, held)
+	if len(extra.publishes) == 1 {
 		sv.startOldestPublish(s, extra)
 	}
 }
@@ -133,7 +135,8 @@ func (sv *Service) startOldestPublish(s gateway.Session, extra *extra) {
 	held := extra.publishes[0]
 	// The client may have replaced its tokens while the publish was waiting.
 	current := sv.claim(s, held.push.Key, grant.Publish)
-	if held.claim.Signer = current.Signer; current.IsSubscribed {
+	held.claim.Signer = current.Signer
+	if current.IsSubscribed {
 		held.claim.Pass = current.Pass
 	}
 	from, owner := sv.caller(s, held.push.Key), quota.Owner{User: s.User(), Address: s.Address()}
@@ -141,7 +144,8 @@ func (sv *Service) startOldestPublish(s gateway.Session, extra *extra) {
 		return func(s gateway.Session, do *gateway.Step) {
 			answer(s, do)
 			extra.publishes[0] = heldPublish{}
-			if extra.publishes = extra.publishes[1:]; len(extra.publishes) == 0 {
+			extra.publishes = extra.publishes[1:]
+			if len(extra.publishes) == 0 {
 				extra.publishes = nil
 			} else if do.Close == 0 {
 				sv.startOldestPublish(s, extra)

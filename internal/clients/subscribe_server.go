@@ -44,7 +44,8 @@ func (sv *Service) addTokenSubscriptions(s gateway.Session, id *Identity, r *Con
 	}
 	for _, key := range id.Channels {
 		c := sv.listedClaim(s, key)
-		if c.Pass = pass; id.ByHook {
+		c.Pass = pass
+		if id.ByHook {
 			c.Since = id.askedAt
 		}
 		switch {
@@ -88,7 +89,8 @@ func (sv *Service) addServerJoin(s gateway.Session, sub *Subscription, origin ui
 	if sub.Roster.Member != nil {
 		c.User = sub.Roster.Member.User
 	}
-	if j.Claim = c; atSubscriptionLimit(s, do) {
+	j.Claim = c
+	if atSubscriptionLimit(s, do) {
 		j.Why = gateway.SubscriberLimit
 	}
 	sub.Device = clientOf(s).Device()

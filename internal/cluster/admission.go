@@ -130,11 +130,13 @@ func (a *admission) MonitorAdmission(ctx context.Context) error {
 	for range sleep.Ticks(ctx, a.beat) {
 		others := a.voters.fromLinks()
 		reason := decideAdmission(a.name, true, others)
-		if refused++; reason == nil || a.topology.Healthy() != nil {
+		refused++
+		if reason == nil || a.topology.Healthy() != nil {
 			refused = 0
 		}
 		conflict := a.topology.list.checkUnlistedOwners()
-		if unlisted++; conflict == nil {
+		unlisted++
+		if conflict == nil {
 			unlisted = 0
 		}
 		// For several heartbeat intervals, a node that is not in this node's static list has also

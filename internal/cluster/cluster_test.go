@@ -516,7 +516,8 @@ func TestTwoOwnersKeepMessagesInOrder(t *testing.T) {
 				if m.ID <= before {
 					t.Fatalf("%s was posted %d after %d", n.name, m.ID, before)
 				}
-				if before = m.ID; !acknowledged[m.ID] {
+				before = m.ID
+				if !acknowledged[m.ID] {
 					t.Errorf("%s was posted %d, which was not acknowledged", n.name, m.ID)
 				}
 			}

@@ -58,7 +58,8 @@ func (g *Gateway) evictCometSubscribers(ctx context.Context) {
 			if err != nil {
 				return // ctx has ended
 			}
-			if closed += n; closed-before >= evictBatchSize {
+			closed += n
+			if closed-before >= evictBatchSize {
 				before = closed
 				sleep.For(ctx, evictPause)
 			}

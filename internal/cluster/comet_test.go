@@ -87,7 +87,8 @@ func TestSubscribersAreRedirectedToCometProcess(t *testing.T) {
 		for i := range 100 {
 			key := fmt.Sprint("key", i)
 			assigned, ok := n.Owner(key)
-			if keysByNode[assigned.Name]++; !ok || assigned.Name != n.Ring().Owner(key) {
+			keysByNode[assigned.Name]++
+			if !ok || assigned.Name != n.Ring().Owner(key) {
 				t.Fatalf("Owner(%q) = %q, %t; want %q", key, assigned.Name, ok, n.Ring().Owner(key))
 			}
 			g := n.Gateway

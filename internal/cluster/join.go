@@ -124,24 +124,29 @@ func (a *admission) backOff(ctx context.Context, waited time.Duration) error {
 // acting on the outcome, for example because some nodes have not answered yet. The argument
 // "waited" is how long the caller has been asking.
 func (a *admission) checkAdmission(ctx context.Context, waited time.Duration, onlyJoined bool) (reason error, decided bool) {
-	if reason = a.checkCutOff(ctx); reason != nil {
+	reason = a.checkCutOff(ctx)
+	if reason != nil {
 		return reason, true
 	}
 	if r, ok := a.topology.registry.(StoreRegistry); ok {
-		if reason = r.CheckAddresses(); reason != nil {
+		reason = r.CheckAddresses()
+		if reason != nil {
 			return reason, true
 		}
 	}
 	others := a.voters.collect(ctx, onlyJoined)
 	a.voters.updateLastRefusal()
 	beats := int(waited / a.beat)
-	if reason = decideAdmission(a.name, false, others); reason != nil {
+	reason = decideAdmission(a.name, false, others)
+	if reason != nil {
 		return reason, beats >= beatsBeforeRejection(reason, others)
 	}
-	if reason, decided = a.topology.list.checkSameRing(others, beats); reason != nil || !decided {
+	reason, decided = a.topology.list.checkSameRing(others, beats)
+	if reason != nil || !decided {
 		return reason, decided
 	}
-	if reason, decided = a.checkIsolation(others, beats); reason != nil || !decided {
+	reason, decided = a.checkIsolation(others, beats)
+	if reason != nil || !decided {
 		return reason, decided
 	}
 	isAccepted := slices.ContainsFunc(others, vote.isOwnerAccepting)

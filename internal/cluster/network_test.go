@@ -24,7 +24,8 @@ type memoryNetwork struct {
 func (m *memoryNetwork) listen() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.count++; m.hosts == nil {
+	m.count++
+	if m.hosts == nil {
 		m.hosts = map[string]*link.Links{}
 	}
 	addr := fmt.Sprintf("host%d:1", m.count)

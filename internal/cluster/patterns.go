@@ -38,7 +38,8 @@ func (p *patterns) add(pattern string) {
 func (p *patterns) remove(pattern string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.subscribers[pattern]--; p.subscribers[pattern] == 0 {
+	p.subscribers[pattern]--
+	if p.subscribers[pattern] == 0 {
 		delete(p.subscribers, pattern)
 	}
 	for _, l := range p.view.Load().links {

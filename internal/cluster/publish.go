@@ -138,7 +138,8 @@ func (k *Keys) handleReceipts(p *ownerBatch, receipts []message.Receipt) channel
 	case errors.Is(err, link.ErrBroken):
 		if again := p.repeatable(err); len(again.pushes) > 0 {
 			// The batch "again" takes the place of p, and overwrites the receipts of its pushes.
-			if p.storeReceipts(receipts); k.wait(again) == nil {
+			p.storeReceipts(receipts)
+			if k.wait(again) == nil {
 				return 0
 			}
 		}

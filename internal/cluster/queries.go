@@ -28,7 +28,8 @@ func (k *Keys) Kick(ctx context.Context, key string, tags ...uint64) (int, error
 		closed, kickErr := l.Kick(ctx, key, tags...)
 		mu.Lock()
 		defer mu.Unlock()
-		if n += closed; isInRing {
+		n += closed
+		if isInRing {
 			err = errors.Join(err, kickErr)
 		}
 		return kickErr

@@ -163,7 +163,8 @@ func (rs *relays) update(key string) {
 // isLive reports whether the given owner is sending the messages of key.
 func (rs *relays) isLive(owner, key string) (live bool) {
 	rs.withRelay(owner, key, func(r *relay) {
-		if live = r.live; live && !r.idleSince.IsZero() {
+		live = r.live
+		if live && !r.idleSince.IsZero() {
 			r.idleSince = time.Now() // keep the relay until the connection has subscribed
 		}
 	})

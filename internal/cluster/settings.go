@@ -65,7 +65,8 @@ func (w *settingsWatcher) check() {
 // next handshake with that node then fails because of the same difference.
 func (w *settingsWatcher) compare(l *link.Link, h link.Hello) {
 	reason := link.CompareSettings(w.announced, h)
-	if w.mismatchBeats[h.Name]++; reason == nil {
+	w.mismatchBeats[h.Name]++
+	if reason == nil {
 		delete(w.mismatchBeats, h.Name)
 	}
 	if w.mismatchBeats[h.Name] >= maxMismatchBeats {

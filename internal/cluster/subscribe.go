@@ -103,7 +103,8 @@ func (k *Keys) Unfollow(sink channel.SinkID, ch *channel.Channel) {
 // SubscribePattern calls channel.Hub.SubscribePattern, and asks all other nodes to send the
 // messages that match the pattern.
 func (k *Keys) SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (ch *channel.Channel, ref uint32, err error) {
-	if ch, ref, err = k.Hub.SubscribePattern(sink, pattern, spare); err == nil {
+	ch, ref, err = k.Hub.SubscribePattern(sink, pattern, spare)
+	if err == nil {
 		k.patterns.add(pattern)
 	}
 	return ch, ref, err

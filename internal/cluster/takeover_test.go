@@ -115,7 +115,8 @@ func (f *firewall) set(nodes []*node, routes [][2]int, rejects bool) {
 	defer f.mu.Unlock()
 	for _, r := range routes {
 		route := [2]string{nodes[r[0]].name, nodes[r[1]].addr}
-		if f.rejects[route] = rejects; rejects {
+		f.rejects[route] = rejects
+		if rejects {
 			for _, conn := range f.conns[route] {
 				conn.Close()
 			}

@@ -109,7 +109,8 @@ func checkRefusals(self string, joined bool, others []vote) error {
 		if reason == nil {
 			reason = o.reason
 		}
-		if against++; lowestAgainst == "" || o.name < lowestAgainst {
+		against++
+		if lowestAgainst == "" || o.name < lowestAgainst {
 			lowestAgainst = o.name
 		}
 	}

@@ -83,7 +83,8 @@ func (w *waitingPushes) remove(keys []string, bytes int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, key := range keys {
-		if w.keys[key]--; w.keys[key] == 0 {
+		w.keys[key]--
+		if w.keys[key] == 0 {
 			delete(w.keys, key)
 		}
 	}
@@ -144,7 +145,8 @@ func (k *Keys) runWaiting(ctx context.Context) {
 			k.awaitSettled(ctx, v)
 			queue = k.waiting.takeArrived(queue, false)
 		}
-		switch queue = k.releaseWaiting(v, queue, false); {
+		queue = k.releaseWaiting(v, queue, false)
+		switch {
 		case len(queue) == 0:
 			queue = nil
 			select {
@@ -180,7 +182,8 @@ func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch, isStopping bool) []*
 			p.noteWait()
 			return false
 		}
-		if posted |= k.release(p, err); !isStopping && k.IsFull() {
+		posted |= k.release(p, err)
+		if !isStopping && k.IsFull() {
 			k.Flush(posted)
 			k.AwaitRoom()
 		}

@@ -19,7 +19,8 @@ const maxPushWait = 7 * time.Second
 func (n *node) startPush(pushes ...message.Push) <-chan []message.Receipt {
 	result := make(chan []message.Receipt, 1)
 	receipts, posted := n.Start(n.sink.id, pushes, func(r []message.Receipt) { result <- r })
-	if n.Flush(posted); receipts != nil {
+	n.Flush(posted)
+	if receipts != nil {
 		result <- receipts
 	}
 	return result
@@ -95,7 +96,8 @@ func TestWaitingPushFailsInTimeAndDelaysNoOtherKey(t *testing.T) {
 		began := time.Now()
 		result := nodes[0].startPush(storedPush(keys[2], "waits", ""), storedPush(keys[1], "1", ""))
 		nodes[0].push(t, keys[1], "2", time.Hour)
-		if nodes[1].wantPayloads(t, keys[1], "12"); time.Since(began) > time.Second {
+		nodes[1].wantPayloads(t, keys[1], "12")
+		if time.Since(began) > time.Second {
 			t.Errorf("pushes to another key took %v", time.Since(began))
 		}
 		r := <-result

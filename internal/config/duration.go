@@ -23,7 +23,8 @@ func (d Duration) String() string {
 	days := ""
 	if n := rest / day; n > 0 {
 		days = strconv.FormatInt(int64(n), 10) + "d"
-		if rest %= day; rest == 0 {
+		rest %= day
+		if rest == 0 {
 			return days
 		}
 	}

@@ -105,7 +105,8 @@ func (f *Flags) BeforeResolve(ctx *kong.Context, l *loader) error {
 			l.sources[s.name] = s.flag()
 		}
 	}
-	if file = charset.Trim(unquote(file)); file != "" {
+	file = charset.Trim(unquote(file))
+	if file != "" {
 		l.readFile(file)
 	}
 	return nil

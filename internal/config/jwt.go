@@ -95,7 +95,8 @@ type JWTSettings struct {
 // secret, the old secret and the public key. A name is "" if that value does not come from a file.
 func (c *Config) JWTFiles() (files [2][3]string) {
 	for i, s := range c.jwtSections() {
-		if files[i] = [3]string{s.secrets[0].file, s.secrets[1].file}; !isKeyText(s.publicKey) {
+		files[i] = [3]string{s.secrets[0].file, s.secrets[1].file}
+		if !isKeyText(s.publicKey) {
 			files[i][2] = s.publicKey
 		}
 	}
@@ -105,7 +106,8 @@ func (c *Config) JWTFiles() (files [2][3]string) {
 // ReadJWTSettings returns the sections jwt and subscription_jwt, after reading their files again.
 func (c *Config) ReadJWTSettings() (all, subscriptions JWTSettings, err error) {
 	sections := c.jwtSections()
-	if all, err = sections[0].read(c.AllowShortSecrets); err == nil {
+	all, err = sections[0].read(c.AllowShortSecrets)
+	if err == nil {
 		subscriptions, err = sections[1].read(c.AllowShortSecrets)
 	}
 	return all, subscriptions, err

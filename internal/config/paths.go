@@ -95,14 +95,16 @@ func isFile(name string) bool {
 
 // visitFileNames calls visit for each field below v that has the placeholder FILE and is not empty.
 func visitFileNames(v reflect.Value, visit func(name *string)) {
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.Slice:
 		for i := range v.Len() {
 			visitFileNames(v.Index(i), visit)
 		}
 	case reflect.Struct:
 		for field, value := range v.Fields() {
-			switch value = reflect.Indirect(value); {
+			value = reflect.Indirect(value)
+			switch {
 			case !field.IsExported():
 			case value.Kind() != reflect.String:
 				visitFileNames(value, visit)

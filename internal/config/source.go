@@ -30,7 +30,8 @@ func lineNumbers(text string) map[string]int {
 		} else {
 			name = table + strings.Trim(strings.TrimSpace(name), `"'`)
 		}
-		if name = strings.TrimSpace(name); lines[name] == 0 {
+		name = strings.TrimSpace(name)
+		if lines[name] == 0 {
 			lines[name] = number
 		}
 	}
@@ -117,7 +118,8 @@ func (l *loader) mentions(text string, s setting) bool {
 		value = l.fileValues[s.name]
 	}
 	for part := range strings.SplitSeq(value, ",") {
-		if part, _, _ = strings.Cut(part, "?"); part != "" && strings.Contains(text, s.name+" = "+part) {
+		part, _, _ = strings.Cut(part, "?")
+		if part != "" && strings.Contains(text, s.name+" = "+part) {
 			return true
 		}
 	}

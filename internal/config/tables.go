@@ -84,7 +84,8 @@ func appendTables[T any](k *tableKind, list *[]T, text []byte) error {
 
 // decodeObjects decodes a JSON array of objects, or one object. An empty text has no objects.
 func decodeObjects(text []byte) (objects []map[string]any, err error) {
-	if text = bytes.TrimSpace(text); len(text) == 0 || text[0] == '{' {
+	text = bytes.TrimSpace(text)
+	if len(text) == 0 || text[0] == '{' {
 		text = slices.Concat([]byte("["), text, []byte("]"))
 	}
 	// Unlike a Decoder, Unmarshal also refuses text after the value.

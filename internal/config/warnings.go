@@ -87,7 +87,8 @@ func (c Config) visitTexts(visit func(name, text string, isSecret bool)) {
 }
 
 func visitTextsIn(name string, v reflect.Value, visit func(name, text string, isSecret bool)) {
-	if v = reflect.Indirect(v); !v.IsValid() || !v.CanInterface() {
+	v = reflect.Indirect(v)
+	if !v.IsValid() || !v.CanInterface() {
 		return
 	}
 	switch value := v.Interface().(type) {

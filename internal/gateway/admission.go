@@ -73,7 +73,8 @@ func (a *admission) Begin(from fair.Address) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.inProgress++
-	if a.byAddress = with(a.byAddress, from, a.byAddress[from]+1); a.byAddress[from] <= a.limit {
+	a.byAddress = with(a.byAddress, from, a.byAddress[from]+1)
+	if a.byAddress[from] <= a.limit {
 		a.capped++
 	}
 }
@@ -87,7 +88,8 @@ func (a *admission) End(from fair.Address) {
 	if a.byAddress[from] <= a.limit {
 		a.capped--
 	}
-	if a.byAddress[from]--; a.byAddress[from] == 0 {
+	a.byAddress[from]--
+	if a.byAddress[from] == 0 {
 		a.byAddress = without(a.byAddress, from)
 	}
 }
@@ -128,7 +130,8 @@ func (a *admission) state(from fair.Address) (full bool, retry time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	extra := a.reserve()
-	if full = a.limit > 0 && a.capped >= a.limit && (a.byAddress[from] >= extra || a.capped >= a.limit+extra); !full {
+	full = a.limit > 0 && a.capped >= a.limit && (a.byAddress[from] >= extra || a.capped >= a.limit+extra)
+	if !full {
 		return false, 0
 	}
 	if wait := a.estimateWait(time.Now()); wait > a.maxWait {

@@ -38,7 +38,8 @@ func (v *nullPoller) expect(n int) <-chan time.Time {
 func (v *nullPoller) sendAll(sends []batchEntry) {
 	for i := range sends {
 		sends[i].Result = int32(len(sends[i].Bytes))
-		if v.writes++; v.writes == v.wanted.Load() {
+		v.writes++
+		if v.writes == v.wanted.Load() {
 			v.reached <- time.Now()
 		}
 	}

@@ -158,7 +158,8 @@ func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
 		br.query(l, c, read)
 	default:
 		c.aux.requests.exclusive = false
-		if br.Unfollow(l, c); !w.Mute {
+		br.Unfollow(l, c)
+		if !w.Mute {
 			l.requests.Answers = w.Fail(l.requests.Answers, err)
 		}
 	}

@@ -101,7 +101,8 @@ func (br *blockedReads) handleEmptyResult(l *loop, c *conn, read *blockedRead) {
 		if s.kinds&follows == 0 || queue == nil || queue.querying != read {
 			continue
 		}
-		if queue.querying = nil; queue.more {
+		queue.querying = nil
+		if queue.more {
 			br.queryFirst(l, queue)
 		}
 	}

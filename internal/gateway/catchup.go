@@ -235,7 +235,8 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 		c.aux.addCatchUp(r)
 	}
 	l.views.ShareBase(l, c, s)
-	if r.pageSize = l.g.memory.CapPage(cap(out)); len(out) > 0 {
+	r.pageSize = l.g.memory.CapPage(cap(out))
+	if len(out) > 0 {
 		l.sender.SetPosition(c, s, before)
 		// This output is exempt from the limits on pending output, because the page size and the
 		// limits on buffered messages already bound it.
@@ -338,7 +339,8 @@ func (cu *catchUps) appendMissed(l *loop, out []byte, c *conn, s *subscription, 
 	if promise.NoDuplicates.IsKept() && m.ID <= s.seen {
 		return out
 	}
-	if s.seen = m.ID; c.isPinged {
+	s.seen = m.ID
+	if c.isPinged {
 		l.devices.Sent(l, c, s, m)
 	}
 	if !isMeantFor(l, c, s, m) {

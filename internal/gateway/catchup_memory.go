@@ -150,7 +150,8 @@ func (cu *catchUps) continueOne(l *loop, id id) {
 	l.g.Stats.WaitingForMemory.Add(-1)
 	if c := cu.findWaiting(l, id); c != nil {
 		// If c has pending output, the page is read when that output has been written.
-		if c.aux.catchUp.waitsForMemory = false; c.out == nil {
+		c.aux.catchUp.waitsForMemory = false
+		if c.out == nil {
 			cu.readPage(l, c, c.aux.catchUp)
 		}
 	}

@@ -79,7 +79,8 @@ func follow(addr string, messageID int64) (seen []string, err error) {
 			case prev > messageID && prev != stored:
 				return seen, fmt.Errorf("message %d has prev %d, the last stored one seen is %d", m, prev, stored)
 			}
-			if messageID = m; strings.Contains(text, "true") {
+			messageID = m
+			if strings.Contains(text, "true") {
 				stored = m
 			}
 			if text == "end" {

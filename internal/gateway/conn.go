@@ -157,7 +157,8 @@ func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 
 // without deletes key from m and returns m. If m is then empty, it returns nil.
 func without[K comparable, V any](m map[K]V, key K) map[K]V {
-	if delete(m, key); len(m) == 0 {
+	delete(m, key)
+	if len(m) == 0 {
 		return nil
 	}
 	return m

@@ -114,7 +114,8 @@ func (d *devices) track(l *loop, c *conn, s *subscription, holder message.Holder
 		d.conns, c.isPinged = with(d.conns, c.index, pc), true
 	}
 	pc.subscriptions++
-	if pc.isEager = pc.isEager || holder.IsTemporary(); !pc.isQueued {
+	pc.isEager = pc.isEager || holder.IsTemporary()
+	if !pc.isQueued {
 		// Some SDKs handle the answer to a subscription on another thread than pings. The pause gives
 		// them time for the messages in that answer.
 		d.pause(l, pc)
@@ -137,12 +138,14 @@ func (d *devices) Leave(c *conn, s *subscription) {
 	}
 	pc := sub.conn
 	sub.hasEnded, d.subs = true, without(d.subs, at)
-	if pc.subscriptions--; pc.subscriptions == 0 {
+	pc.subscriptions--
+	if pc.subscriptions == 0 {
 		d.conns, c.isPinged = without(d.conns, c.index), false
 	}
 	// Remove ended subscriptions from the lists in batches. Removing each one at once would take
 	// quadratic time when the connection closes.
-	if pc.ended++; pc.ended > pc.subscriptions {
+	pc.ended++
+	if pc.ended > pc.subscriptions {
 		pc.changed = slices.DeleteFunc(pc.changed, func(sub *pingedSubscription) bool { return sub.hasEnded })
 		pc.marks = slices.DeleteFunc(pc.marks, func(m pingMark) bool { return m.sub.hasEnded })
 		pc.ended = 0
@@ -208,7 +211,8 @@ func (d *devices) schedule(l *loop, pc *pingedConn) {
 	if !pc.needsPing() {
 		return
 	}
-	if pc.isQueued, d.ready = true, append(d.ready, pc); !d.isRunning {
+	pc.isQueued, d.ready = true, append(d.ready, pc)
+	if !d.isRunning {
 		d.isRunning = true
 		l.tasks = append(l.tasks, func(budget int) bool { return d.pingReady(l, budget) })
 		l.poll.wake() // The caller may be a publisher, and not the loop's own goroutine.
@@ -250,7 +254,8 @@ func (d *devices) pause(l *loop, pc *pingedConn) {
 		return
 	}
 	pc.isQueued, pc.pauseEnd = true, time.Since(l.start)+pingPause
-	if d.paused = append(d.paused, pc); !d.isWaiting {
+	d.paused = append(d.paused, pc)
+	if !d.isWaiting {
 		d.isWaiting = true
 		l.after(pingPause, d.endPauses)
 	}
@@ -264,7 +269,8 @@ func (d *devices) endPauses(l *loop) {
 		d.paused[0], d.paused, pc.isQueued = nil, d.paused[1:], false
 		d.schedule(l, pc)
 	}
-	if d.isWaiting = len(d.paused) > 0; d.isWaiting {
+	d.isWaiting = len(d.paused) > 0
+	if d.isWaiting {
 		l.after(max(d.paused[0].pauseEnd-now, pingTick), d.endPauses)
 	} else {
 		d.paused = nil

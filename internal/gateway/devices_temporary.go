@@ -40,7 +40,8 @@ func (j *Join) isResumed() bool { return j.Resume && !j.Now && (j.Restored || !j
 // joinTemporary implements devices.Join for a temporary device.
 func (d *devices) joinTemporary(l *loop, c *conn, s *subscription, j *Join) {
 	sub := d.track(l, c, s, *j.holder)
-	if sub.confirmed = j.After; j.HasGap {
+	sub.confirmed = j.After
+	if j.HasGap {
 		sub.setSent(s.seen) // The next pong acknowledges the gap, so that it is reported once.
 		d.schedule(l, sub.conn)
 	}

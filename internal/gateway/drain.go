@@ -237,7 +237,8 @@ func (dr *drainer) disconnect(l *loop, c *conn, retry time.Duration) {
 	if l.devices.IsLeaving(c) {
 		return // The drain goes on counting c until it has been disconnected.
 	}
-	if l.g.Stats.Drained.Add(1); l.devices.AwaitLastPong(l, c, retry) {
+	l.g.Stats.Drained.Add(1)
+	if l.devices.AwaitLastPong(l, c, retry) {
 		return
 	}
 	l.fanout.FlushTo(l, c)

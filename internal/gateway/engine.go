@@ -83,7 +83,8 @@ func (ln *Listener) addTo(l *loop, fd int, nc net.Conn, o origin, first state) {
 		l.g.limiter.Uncount(&o)
 		return
 	}
-	if c.state = first; first == sniffing {
+	c.state = first
+	if first == sniffing {
 		c.state = ln.initialState()
 	}
 	l.peers.SetUnproven(l, c, o)

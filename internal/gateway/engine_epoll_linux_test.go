@@ -38,7 +38,8 @@ func TestWakeupIsNeverLost(t *testing.T) {
 			e.clearWakeup()
 		}
 		wakers.Wait()
-		if e.wake(); len(e.waiter.Wait(false)) == 0 {
+		e.wake()
+		if len(e.waiter.Wait(false)) == 0 {
 			t.Fatalf("round %d: the loop was not woken, and never will be", round)
 		}
 	}
@@ -74,7 +75,8 @@ func TestTurnLimitsInputOfPublisher(t *testing.T) {
 	}
 	for fmt.Fprint(c, strings.Repeat(push, 1000)); requests.Load() <= 1000; {
 		before := requests.Load()
-		if turn(); requests.Load()-before > 1+pushReadSize/int64(len(push)) {
+		turn()
+		if requests.Load()-before > 1+pushReadSize/int64(len(push)) {
 			t.Fatalf("one turn started %d requests of %d bytes", requests.Load()-before, len(push))
 		}
 	}

@@ -65,7 +65,8 @@ func (s *http2Stream) update(change func()) {
 func (s *http2Stream) offer(b []byte) (fits bool) {
 	if s != nil {
 		s.update(func() {
-			if fits = len(s.buffer)+len(b) <= streamBuffer; fits {
+			fits = len(s.buffer)+len(b) <= streamBuffer
+			if fits {
 				s.buffer = append(s.buffer, b...)
 			}
 		})
@@ -86,7 +87,8 @@ func (s *http2Stream) refill(l *loop) {
 			moved += len(b)
 		}
 	})
-	if l.sender.HandleWritten(l, c, moved, nil); c.out != nil {
+	l.sender.HandleWritten(l, c, moved, nil)
+	if c.out != nil {
 		s.flush(l, c)
 	}
 }
@@ -121,7 +123,8 @@ func (s *http2Stream) send(ctx context.Context, w http.ResponseWriter) {
 		if _, err := w.Write(output); err != nil || control.Flush() != nil {
 			return
 		}
-		if output = s.take(output); len(output) == 0 {
+		output = s.take(output)
+		if len(output) == 0 {
 			return
 		}
 	}
@@ -159,7 +162,8 @@ func (s *http2Stream) finish() {
 		return
 	}
 	s.update(func() {
-		if s.control, s.isEnded = nil, true; s.abortTimer != nil {
+		s.control, s.isEnded = nil, true
+		if s.abortTimer != nil {
 			s.abortTimer.Stop()
 		}
 	})

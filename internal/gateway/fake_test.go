@@ -99,7 +99,8 @@ func (k *fakeKeys) Attach(s channel.Sink) channel.SinkID {
 
 func (k *fakeKeys) Subscribe(_ channel.SinkID, key string, spare uint32) (*channel.Channel, uint32, int64, error) {
 	f := k.keys[key]
-	if f.count++; f.count == 1 {
+	f.count++
+	if f.count == 1 {
 		f.ref = spare
 	}
 	return f.channel, f.ref, f.last, nil
@@ -147,7 +148,8 @@ func (k *fakeKeys) post(key string, stored bool) {
 	f := k.keys[key]
 	f.last += message.IDStep
 	m := message.Message{ID: f.last, Payload: []byte("1")}
-	if f.needed[m.ID] = stored; stored {
+	f.needed[m.ID] = stored
+	if stored {
 		m.Expires = message.Never
 		f.stored = append(f.stored, m)
 	}

@@ -133,7 +133,8 @@ func (fo *fanout) runRound(l *loop, budget int) int {
 			fo.active = append(fo.active, ref)
 			continue
 		}
-		if fo.startPause(set); len(set.pass.pending) > 0 {
+		fo.startPause(set)
+		if len(set.pass.pending) > 0 {
 			fo.schedule(l, ref, set)
 		} else {
 			fo.endPass(l, ref, set)
@@ -171,7 +172,8 @@ func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget in
 			l.sender.Flush(l) // The batch may still refer to the frames of the pass.
 		}
 		pass.takePending(&l.inbox)
-		if pass.nextIndex = 1; set.many != nil {
+		pass.nextIndex = 1
+		if set.many != nil {
 			pass.started = time.Now()
 			if set.many.views != nil {
 				set.many.views.Rewind()
@@ -356,7 +358,8 @@ func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, set *subscriberSet
 	}
 	if c.out != nil || c.flags&batched != 0 {
 		if p := fo.policyOf(l, set); p != namespace.SlowClose {
-			if l.sender.FlushConn(l, c); c.out != nil {
+			l.sender.FlushConn(l, c)
+			if c.out != nil {
 				fo.applyPolicy(l, c, s, p, pass, f, first, before)
 				return
 			}
@@ -395,7 +398,8 @@ func (fo *fanout) encode(l *loop, f *frames, ch *channel.Channel, pass *fanoutPa
 func (fo *fanout) sendPrefixed(l *loop, c *conn, s *subscription, set *subscriberSet, pass *fanoutPass, f *frames, first int, before int64) {
 	if (c.out != nil || c.flags&batched != 0) && fo.policyOf(l, set) != namespace.SlowClose {
 		size := len(f.bytes) - f.starts[first] + (len(pass.current)-first)*c.numSubscriptions()*sizeOfPosition
-		if l.sender.FlushConn(l, c); c.out != nil && l.sender.ExceedsLimits(l, c, size, len(pass.current)-first) {
+		l.sender.FlushConn(l, c)
+		if c.out != nil && l.sender.ExceedsLimits(l, c, size, len(pass.current)-first) {
 			fo.switchToCatchUp(l, c, s, before, pass.current[first:])
 			return
 		}

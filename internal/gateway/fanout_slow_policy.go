@@ -139,7 +139,8 @@ func (fo *fanout) DiscardLatest(l *loop, c *conn, ref uint32, dropped bool) {
 		fo.countDropped(l, c)
 	}
 	q.bytes -= m.Size()
-	if delete(q.bySet, ref); len(q.bySet) == 0 {
+	delete(q.bySet, ref)
+	if len(q.bySet) == 0 {
 		c.aux.latest = nil
 	}
 	l.memory.Update(c)

@@ -61,7 +61,8 @@ func checkSlowReader(t *testing.T, g *server, key string) {
 			expire = time.Hour
 		}
 		r := g.push(t, key, filler, expire)
-		if last = r.ID; expire > 0 {
+		last = r.ID
+		if expire > 0 {
 			stored++
 			needed[r.ID] = true
 		}
@@ -80,7 +81,8 @@ func checkSlowReader(t *testing.T, g *server, key string) {
 		if messageID <= seen {
 			t.Fatalf("message %d arrived after %d", messageID, seen)
 		}
-		if seen, got = messageID, got+1; key[0] == 'd' && len(needed) == 1 && needed[messageID] {
+		seen, got = messageID, got+1
+		if key[0] == 'd' && len(needed) == 1 && needed[messageID] {
 			last = messageID // The unstored messages after the last stored one may all be dropped.
 		}
 		delete(needed, messageID)
@@ -168,7 +170,8 @@ func TestSlowPoliciesForRedisClient(t *testing.T) {
 			var err error
 			for ; err == nil && n <= 2*slowMessages; n++ {
 				var text string
-				if _, text, err = readPublished(r); text == `"end"` {
+				_, text, err = readPublished(r)
+				if text == `"end"` {
 					break
 				}
 				// The end marker may have been dropped. Push it again, now that the queue is
@@ -191,7 +194,8 @@ func readPublished(r *bufio.Reader) (key, text string, err error) {
 		if err != nil {
 			return "", "", err
 		}
-		switch line = strings.TrimSuffix(line, "\r\n"); i {
+		line = strings.TrimSuffix(line, "\r\n")
+		switch i {
 		case 4:
 			key = line
 		case 6:
@@ -215,7 +219,8 @@ func TestGapDuringCatchUpClosesSlowClient(t *testing.T) {
 		pushed := 1
 		for n := 0; n < slowMessages || g.Stats.SwitchedToCatchUp.Load() == 0; n++ {
 			pushed++
-			if g.push(t, "d", filler, time.Hour); n > 2000 {
+			g.push(t, "d", filler, time.Hour)
+			if n > 2000 {
 				t.Fatal("the subscriber never switched to catch-up")
 			}
 		}
@@ -225,7 +230,8 @@ func TestGapDuringCatchUpClosesSlowClient(t *testing.T) {
 		last := g.push(t, "d", `"after"`, time.Hour)
 		for got := 1; err == nil; got++ {
 			var messageID int64
-			switch messageID, _, _, _, err = d.next(); {
+			messageID, _, _, _, err = d.next()
+			switch {
 			case err != nil || messageID != last.ID:
 			case got == pushed:
 				// No message was lost: the catch-up had read all of them before the deletion, or

@@ -27,7 +27,8 @@ func (f *fence) Check(l *loop) {
 		return
 	}
 	wasClosed := f.isClosed
-	if f.isClosed = !mayServe(); f.isClosed && !wasClosed {
+	f.isClosed = !mayServe()
+	if f.isClosed && !wasClosed {
 		f.closeClients(l)
 	}
 }

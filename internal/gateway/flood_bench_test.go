@@ -71,7 +71,8 @@ func BenchmarkFlood(b *testing.B) {
 				beats = append(beats, heartbeat(b, d))
 				select {
 				case err := <-ended:
-					if left--; err != nil {
+					left--
+					if err != nil {
 						b.Fatal(err)
 					}
 				case <-time.After(time.Millisecond):

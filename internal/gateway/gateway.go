@@ -85,7 +85,8 @@ func New(cfg Config) (*Gateway, error) {
 // newGateway returns a gateway that has its shared parts, but no loops yet.
 func newGateway(cfg Config) *Gateway {
 	g := &Gateway{cfg: cfg}
-	if g.pool = newPool(poolWorkers); cfg.Backlogs != nil {
+	g.pool = newPool(poolWorkers)
+	if cfg.Backlogs != nil {
 		g.pool = &pool{MaxWorkers: networkWorkers, linger: networkLinger}
 	}
 	g.limiter = limiter{limits: &g.limits, stats: &g.Stats, log: cfg.Log, refusals: &g.refusals, loops: &g.loops}

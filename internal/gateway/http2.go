@@ -81,7 +81,8 @@ func (c *httpConn) serveStream(handler http.Handler, w http.ResponseWriter, r *h
 		c.refuseStream(writer)
 		return
 	}
-	if handler.ServeHTTP(writer, r); s.loop == nil {
+	handler.ServeHTTP(writer, r)
+	if s.loop == nil {
 		writer.Flush() // A response that the client does not read must still count.
 		return
 	}
@@ -128,7 +129,8 @@ func (ln *Listener) adoptStream(s *http2Stream, o origin, begin func(*loop, *con
 		g.refusals.Log(Memory, s.RemoteAddr().String())
 		return errHTTP2Memory
 	}
-	if g.limiter.Open.Add(1); !g.limiter.MakeRoom(s.origin.client) {
+	g.limiter.Open.Add(1)
+	if !g.limiter.MakeRoom(s.origin.client) {
 		g.limiter.Open.Add(-1)
 		g.refusals.Log(MaxConnections, s.RemoteAddr().String())
 		return errMaxConnections
@@ -149,7 +151,8 @@ func (ln *Listener) adoptStream(s *http2Stream, o origin, begin func(*loop, *con
 		c := l.add(ln, -1)
 		s.subscribers.Add(1)
 		s.id, c.ensureAux().net = c.id, &netConn{nc: s}
-		if l.peers.SetUnproven(l, c, o); l.closed {
+		l.peers.SetUnproven(l, c, o)
+		if l.closed {
 			l.close(c, Shutdown)
 			return
 		}

@@ -224,7 +224,8 @@ func (ins *inspector) endOf(l *loop, c *conn, why Reason, lost int) records.End 
 // not known.
 func (ins *inspector) bytesInTransit(l *loop, c *conn, lost int) (unsent, unacknowledged int) {
 	unsent = lost + l.sender.Unsent(c)
-	if unacknowledged = l.engine(c).unacknowledged(c); unacknowledged >= 0 {
+	unacknowledged = l.engine(c).unacknowledged(c)
+	if unacknowledged >= 0 {
 		unacknowledged += unsent
 	}
 	return unsent, unacknowledged

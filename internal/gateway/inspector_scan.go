@@ -52,7 +52,8 @@ func (s *scans) add(search Search) (sc *scan, index int) {
 		s.next = &scan{done: make(chan struct{})}
 	}
 	sc = s.next
-	if index = slices.Index(sc.searches, search); index >= 0 {
+	index = slices.Index(sc.searches, search)
+	if index >= 0 {
 		return sc, index
 	}
 	if len(sc.searches) == maxSearches {
@@ -158,7 +159,8 @@ func (p *loopScan) advance(l *loop, done chan<- *loopScan) (more bool) {
 func (p *loopScan) start(l *loop) {
 	p.started = true
 	searches := p.scan.searches
-	if p.isNarrow = !slices.ContainsFunc(searches, func(s Search) bool { return !s.Slow && s.User == "" }); !p.isNarrow {
+	p.isNarrow = !slices.ContainsFunc(searches, func(s Search) bool { return !s.Slow && s.User == "" })
+	if !p.isNarrow {
 		return
 	}
 	if slices.ContainsFunc(searches, func(s Search) bool { return s.User == "" }) {
@@ -215,7 +217,8 @@ func (r *scanResult) consider(l *loop, c *conn, loopIndex int) {
 	if place.Compare(r.After) <= 0 || place.Compare(r.last) >= 0 || !l.inspector.matches(l, c, r.Search) {
 		return
 	}
-	if r.best = append(r.best, place); len(r.best) == 2*r.Limit {
+	r.best = append(r.best, place)
+	if len(r.best) == 2*r.Limit {
 		r.trim()
 		r.last = r.best[r.Limit-1]
 	}
@@ -291,7 +294,8 @@ func (p *loopScan) describe(l *loop) bool {
 func (ins *inspector) firstKeys(l *loop, c *conn) []string {
 	keys := []string{}
 	for s := range c.subscriptions() {
-		if keys = append(keys, l.subs.NameOf(s.ref).name); len(keys) == maxKeysFound {
+		keys = append(keys, l.subs.NameOf(s.ref).name)
+		if len(keys) == maxKeysFound {
 			break
 		}
 	}

@@ -154,7 +154,8 @@ func TestFindListsSlowConnectionsFirst(t *testing.T) {
 		var now gateway.Connection
 		// The gateway may notice the end of the write a moment later than the client.
 		for end := time.Now().Add(timeout); time.Now().Before(end); {
-			if now = g.find(t, gateway.Search{Key: "slow", Limit: 1})[0]; now.Bytes == 0 {
+			now = g.find(t, gateway.Search{Key: "slow", Limit: 1})[0]
+			if now.Bytes == 0 {
 				break
 			}
 		}

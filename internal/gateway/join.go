@@ -129,7 +129,8 @@ type JoinResult struct {
 
 // Refuse refuses the subscription with an error of grant.Issuer.
 func (j *JoinResult) Refuse(err error) {
-	if j.Why, j.Err = TokenRefused, err; !isRefusal(err) {
+	j.Why, j.Err = TokenRefused, err
+	if !isRefusal(err) {
 		j.Why, j.Err, j.Retry = AuthFailed, Explained{err}, time.Second
 	}
 }

@@ -308,7 +308,8 @@ func (a *addressCounts) countRecent(k fair.Address, rate uint32) bool {
 func (a *addressCounts) remove(k fair.Address) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.open[k]--; a.open[k] == 0 {
+	a.open[k]--
+	if a.open[k] == 0 {
 		a.open = without(a.open, k)
 	}
 }

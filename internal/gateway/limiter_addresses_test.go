@@ -50,7 +50,8 @@ func TestAddressLimitsMatchModel(t *testing.T) {
 			},
 			"leave": func(t *rapid.T) {
 				if text, k := draw(t); open[text] > 0 {
-					if a.remove(k); open[text] == 1 {
+					a.remove(k)
+					if open[text] == 1 {
 						delete(open, text)
 					} else {
 						open[text]--
@@ -85,7 +86,8 @@ func TestAddressTableIsBounded(t *testing.T) {
 	if len(a.recent) > maxRecent || len(a.open) != 0 {
 		t.Errorf("%d recent and %d open addresses are known, want at most %d and none", len(a.recent), len(a.open), maxRecent)
 	}
-	if a.add(fair.Address{}, 0, 1, now.Add(time.Second)); len(a.recent) != 1 {
+	a.add(fair.Address{}, 0, 1, now.Add(time.Second))
+	if len(a.recent) != 1 {
 		t.Errorf("%d addresses are known in the next second, want 1", len(a.recent))
 	}
 }

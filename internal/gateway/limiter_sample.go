@@ -68,7 +68,8 @@ func (lm *limiter) takeSample(l *loop) {
 	for range sampleSize {
 		if c := randomPublicConn(l); c != nil {
 			from := l.peers.Address(l, c)
-			if s.counts[from]++; s.counts[from] > s.counts[s.top] {
+			s.counts[from]++
+			if s.counts[from] > s.counts[s.top] {
 				s.top = from
 			}
 			if last := lastPick[from]; last != nil && last != c {

@@ -102,7 +102,8 @@ func newLoop(g *Gateway) (*loop, error) {
 	l.tls.Init()
 	l.subs.Init()
 	var err error
-	if l.poll, err = newPoller(&g.cfg, &g.Stats.Rings); err == nil {
+	l.poll, err = newPoller(&g.cfg, &g.Stats.Rings)
+	if err == nil {
 		l.alarm = time.AfterFunc(tick, l.poll.wake)
 	}
 	return l, err

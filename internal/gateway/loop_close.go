@@ -42,7 +42,8 @@ func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 	if p := c.requestState(); p != nil {
 		p.why, p.retry = why, retry
 		waits := len(p.calls) > 0 && p.calls[0].delaysClose(c, why)
-		if l.setReading(c, !p.inputEnded && !waits); waits {
+		l.setReading(c, !p.inputEnded && !waits)
+		if waits {
 			return
 		}
 	}
@@ -83,7 +84,8 @@ func (l *loop) sendDisconnectNotice(c *conn, why Reason, retry time.Duration, de
 // loop.linger waits for the peer to close the connection.
 func (l *loop) closeGracefully(c *conn, why Reason) {
 	l.inspector.ReportEnd(l, c, why, 0)
-	if l.sender.FlushConn(l, c); c.isClosing() {
+	l.sender.FlushConn(l, c)
+	if c.isClosing() {
 		return
 	}
 	c.why = why
@@ -103,7 +105,8 @@ func (l *loop) closeGracefully(c *conn, why Reason) {
 func (l *loop) linger(c *conn) {
 	// If the TLS close alert had to be queued, linger is called again once the alert has been
 	// written.
-	if l.sender.SendCloseAlert(l, c); c.out != nil {
+	l.sender.SendCloseAlert(l, c)
+	if c.out != nil {
 		c.state = flushing
 		l.wheel.set(&l.conns, c, l.deadlineIn(flushTimeout))
 		return
@@ -147,7 +150,8 @@ func (l *loop) closeSubscribers(ch *channel.Channel, ref uint32, end func(*conn)
 	at, last, closed := uint32(1), l.conns.Top(), 0
 	l.startTask(func(budget int) bool {
 		for ; budget > 0; budget-- {
-			if at = l.subs.FindSet(ch, ref).next(at); at == 0 || at > last {
+			at = l.subs.FindSet(ch, ref).next(at)
+			if at == 0 || at > last {
 				done(closed)
 				return false
 			}

@@ -72,7 +72,8 @@ func TestInboxKeepsOrder(t *testing.T) {
 			it.do(nil)
 		}
 		b.recycle(items)
-		if want = put; len(items) > 0 && items[0].do != nil {
+		want = put
+		if len(items) > 0 && items[0].do != nil {
 			t.Fatalf("round %d: the recycled slice still refers to an item", round)
 		}
 	}

@@ -17,7 +17,8 @@ func (b *buffer) bytes() []byte { return b.data[b.used:] }
 // consume drops the first n unconsumed bytes. It moves the remaining bytes to the front of the
 // buffer only if at least as many bytes have been dropped since the last move.
 func (b *buffer) consume(n int) {
-	if b.used += n; b.used >= len(b.data)-b.used {
+	b.used += n
+	if b.used >= len(b.data)-b.used {
 		b.data, b.used = append(b.data[:0], b.bytes()...), 0
 	}
 }
@@ -88,7 +89,8 @@ func (l *loop) consume(c *conn, b []byte) (used int) {
 	for used < len(b) && !c.hasEnded() {
 		before := c.state
 		n := l.dispatchInput(c, b[used:])
-		if used += n; n == 0 && c.state == before && !c.hasEnded() {
+		used += n
+		if n == 0 && c.state == before && !c.hasEnded() {
 			return used
 		}
 	}

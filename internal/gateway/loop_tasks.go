@@ -39,7 +39,8 @@ func (l *loop) visitConns(f func(*conn) (used int), done func()) {
 	l.startTask(func(budget int) bool {
 		for remaining := maxVisitsPerTurn; next <= l.conns.Top() && remaining > 0 && budget > 0; remaining-- {
 			c := l.connAt(next)
-			if next++; c != nil {
+			next++
+			if c != nil {
 				budget -= f(c)
 			}
 		}

@@ -44,7 +44,8 @@ func TestLongTurnCausesNoTimeout(t *testing.T) {
 	f := newFakeLoop(t.Fatalf)
 	s := &stallingPoller{poller: f.engine}
 	f.loop.poll = s
-	if f.loop.turn(); s.made.state != sniffing {
+	f.loop.turn()
+	if s.made.state != sniffing {
 		t.Error("a connection is closed at the end of the turn in which it was added")
 	}
 	for f.loop.turn() {
@@ -63,7 +64,8 @@ func TestLoopEmptiesInboxBeforeEnding(t *testing.T) {
 	defer g.Run(canceledContext())
 	l, done := g.loops[0], false
 	l.inbox.put(inboxItem{do: func(*loop) { done = true }})
-	if l.run(canceledContext()); !done {
+	l.run(canceledContext())
+	if !done {
 		t.Error("the loop ended before it had emptied its inbox")
 	}
 }

@@ -77,7 +77,8 @@ func (w *wheel) reschedule(conns *slab.Slab[conn], c *conn) {
 func (w *wheel) insert(conns *slab.Slab[conn], c *conn, due uint32) {
 	c.slotTime = min(max(due, w.now+1), w.now+wheelSlots-1)
 	slot := &w.slots[c.slotTime%wheelSlots]
-	if c.next, c.prev = *slot, 0; c.next != 0 {
+	c.next, c.prev = *slot, 0
+	if c.next != 0 {
 		conns.At(c.next).prev = c.index
 	}
 	*slot = c.index

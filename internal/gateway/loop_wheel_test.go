@@ -35,7 +35,8 @@ func TestWheelMatchesModel(t *testing.T) {
 			"set token check": func(t *rapid.T) {
 				c := rapid.SampledFrom(all).Draw(t, "connection")
 				after := rapid.SampledFrom([]uint32{0, 1, 2, 5, 35, 511, 512, 3000}).Draw(t, "after")
-				if delete(checks, c); after > 0 {
+				delete(checks, c)
+				if after > 0 {
 					checks[c] = now + after
 					after += now
 				}
@@ -72,7 +73,8 @@ func TestWheelMatchesModel(t *testing.T) {
 				}
 				slices.Sort(want)
 				slices.Sort(got)
-				if now = next; !slices.Equal(got, want) {
+				now = next
+				if !slices.Equal(got, want) {
 					t.Fatalf("until %d s the events were %v, want %v (digits: second, connection, 0 for a deadline or 1 for a token check)", next, got, want)
 				}
 			},
@@ -116,7 +118,8 @@ func TestWheelCallbackMaySetDeadline(t *testing.T) {
 	}
 	var got []uint32
 	w.advance(&conns, 10, 10, func(c *conn) {
-		if got = append(got, w.now); len(got) <= 3 {
+		got = append(got, w.now)
+		if len(got) <= 3 {
 			w.set(&conns, c, w.now+2)
 		}
 	})
@@ -138,7 +141,8 @@ func TestWheelCallbackMayRemoveOthers(t *testing.T) {
 	}
 	expired := 0
 	w.advance(&conns, 5, 10, func(c *conn) {
-		if expired++; c.next != 0 && expired == 1 {
+		expired++
+		if c.next != 0 && expired == 1 {
 			w.remove(&conns, conns.At(c.next))
 		}
 	})

@@ -43,7 +43,8 @@ type memoryGuard struct {
 // AddExtra adds to the bytes that c uses outside its own fields, and calls Update. The caller must
 // subtract them again before c is removed.
 func (mg *memoryGuard) AddExtra(c *conn, bytes int) {
-	if bytes += mg.extra[c.index]; bytes == 0 {
+	bytes += mg.extra[c.index]
+	if bytes == 0 {
 		mg.extra = without(mg.extra, c.index)
 	} else {
 		mg.extra = with(mg.extra, c.index, bytes)
@@ -141,7 +142,8 @@ func (mg *memoryGuard) Remove(c *conn) {
 func (mg *memoryGuard) Enforce(l *loop, budget int) (more bool) {
 	l.removeEnded() // Remove ended connections first, because that frees their memory.
 	changed := mg.Ledger.Publish() || mg.recheck
-	if mg.recheck = false; changed {
+	mg.recheck = false
+	if changed {
 		used, limit := l.g.memory.Used(), l.g.memory.Limit()
 		if used > limit/2 && l.g.cfg.OnMemoryPressure != nil {
 			l.g.cfg.OnMemoryPressure()
@@ -328,7 +330,8 @@ func (mb *memoryBudget) FindTopAddress() *topAddress {
 func (mg *memoryGuard) searchTopAddress(l *loop) {
 	top, counts, examined := &topAddress{searched: time.Now()}, make(map[fair.Address]int), 0
 	mg.eachLargest(l, func(_ *conn, from fair.Address) (more bool) {
-		if counts[from]++; counts[from] > counts[top.from] {
+		counts[from]++
+		if counts[from] > counts[top.from] {
 			top.from = from
 		}
 		examined++

@@ -41,7 +41,8 @@ func checkLedger(l *loop, fatal func(format string, args ...any)) {
 		}
 	})
 	for shared, n := range refs {
-		if total += int64(shared.Size); shared.Refs() != n {
+		total += int64(shared.Size)
+		if shared.Refs() != n {
 			fatal("a shared buffer has %d references, want %d", shared.Refs(), n)
 		}
 	}
@@ -154,7 +155,8 @@ func TestLargestConnectionOfAnotherLoopIsClosed(t *testing.T) {
 	hold(a, 1<<10)
 	hold(a, 2<<10)
 	b.loop.memory.Ledger.Publish()
-	if a.loop.memory.Enforce(a.loop, turnBudget); len(a.openConns()) != 2 || len(b.openConns()) != 2 {
+	a.loop.memory.Enforce(a.loop, turnBudget)
+	if len(a.openConns()) != 2 || len(b.openConns()) != 2 {
 		t.Fatalf("%d and %d connections are left, want 2 and 2: the other loop is to close one", len(a.openConns()), len(b.openConns()))
 	}
 	b.loop.drainInbox()

@@ -168,7 +168,8 @@ func (d deliverySeconds) Describe(descs chan<- *prometheus.Desc) { descs <- d.de
 func (d deliverySeconds) Collect(metrics chan<- prometheus.Metric) {
 	count, buckets := uint64(0), make(map[float64]uint64, len(latencyBounds))
 	for i, n := range d.latencies.Counts(nil) {
-		if count += uint64(n); i < len(latencyBounds) {
+		count += uint64(n)
+		if i < len(latencyBounds) {
 			buckets[float64(latencyBounds[i])/1e6] = count
 		}
 	}

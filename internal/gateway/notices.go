@@ -169,7 +169,8 @@ func (ns *noticeSender) run(l *loop, budget int) (more bool) {
 		q := ns.active[0]
 		ns.active[0], ns.active = nil, ns.active[1:]
 		used, isDone := q.advance(l, min(budget, turnBudget/2))
-		if budget -= used; isDone {
+		budget -= used
+		if isDone {
 			ns.endPass(l, q)
 		} else {
 			ns.active = append(ns.active, q)
@@ -229,7 +230,8 @@ func (q *noticeQueue) advance(l *loop, budget int) (used int, isDone bool) {
 	sent, dropped := 0, 0
 	for visits := 0; used < budget && visits < maxVisitsPerTurn/turnBudget*budget; visits++ {
 		c, s := l.subs.Rooms.Next(l, r, pass.nextIndex)
-		if isDone = c == nil; isDone {
+		isDone = c == nil
+		if isDone {
 			break
 		}
 		pass.nextIndex = c.index + 1

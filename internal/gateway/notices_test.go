@@ -152,7 +152,8 @@ func TestJoinsAboveTheRateAreDroppedAndLeavesOfAFailedNodeAreNot(t *testing.T) {
 		writes := 0
 		f.engine.onWrite = func(int32, []byte) { writes++ }
 		for i := range members {
-			if f.enter("u", Join{JoinRequest: JoinRequest{Notices: true}}); i%100 == 99 {
+			f.enter("u", Join{JoinRequest: JoinRequest{Notices: true}})
+			if i%100 == 99 {
 				f.turn()
 			}
 		}
@@ -162,7 +163,8 @@ func TestJoinsAboveTheRateAreDroppedAndLeavesOfAFailedNodeAreNot(t *testing.T) {
 			t.Errorf("%d joins were sent in %d writes and %d dropped, want about %d sent and all others dropped", sent, writes, dropped, noticeRate)
 		}
 		f.rooms.Notify("k", slices.Repeat([]Notice{{Left: true}}, 3000))
-		if f.turn(); stats.Sent.Load()-sent != 3000*members {
+		f.turn()
+		if stats.Sent.Load()-sent != 3000*members {
 			t.Errorf("%d leaves were sent, want %d", stats.Sent.Load()-sent, 3000*members)
 		}
 		if f.subs.Notices.bytes != 0 {
@@ -177,7 +179,8 @@ func TestRefreshAppliesTrackingToExistingSubscriptions(t *testing.T) {
 			t.Helper()
 			f.tracking, f.calls = tracking, nil
 			f.eachConn(func(c *conn) { f.subs.Rooms.Refresh(f.loop, c) })
-			if slices.Sort(f.calls); !slices.Equal(f.calls, wantCalls) {
+			slices.Sort(f.calls)
+			if !slices.Equal(f.calls, wantCalls) {
 				t.Errorf("with the tracking %b, the observer got %q, want %q", tracking, f.calls, wantCalls)
 			}
 		}
@@ -198,7 +201,8 @@ func TestRefreshAppliesTrackingToExistingSubscriptions(t *testing.T) {
 		f.wantMembers(TrackMembers)
 		f.want(ann, "")
 		f.closeAll()
-		if f.turn(); f.subs.Rooms.byKey != nil {
+		f.turn()
+		if f.subs.Rooms.byKey != nil {
 			t.Errorf("the loop still has the rooms %v", f.subs.Rooms.byKey)
 		}
 	})

@@ -208,7 +208,8 @@ func (pr *pageReader) searchBack(key string, position int64, before *message.Mes
 			return nil, len(messages) > 0 && !message.HasGap(messages, position), err
 		}
 		for i := range messages {
-			if before = &messages[i]; filter.Match(before) {
+			before = &messages[i]
+			if filter.Match(before) {
 				return before, true, nil
 			}
 		}

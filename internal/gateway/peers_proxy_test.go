@@ -149,7 +149,8 @@ func TestBadProxyHeadersBeforeTLS(t *testing.T) {
 				}
 				defer c.Close()
 				c.SetDeadline(time.Now().Add(timeout))
-				if fmt.Fprint(c, first); closesWrite {
+				fmt.Fprint(c, first)
+				if closesWrite {
 					c.(*net.TCPConn).CloseWrite()
 				}
 				if answer, err := io.ReadAll(c); len(answer) > 0 {
@@ -347,13 +348,15 @@ func TestPlainHTTPCountsForItsAddress(t *testing.T) {
 			t.Errorf("net/http sees a connection from %q", got)
 		}
 		second, got := ask()
-		if second.Close(); got != "" {
+		second.Close()
+		if got != "" {
 			t.Errorf("a second connection is admitted")
 		}
 		first.Close()
 		for deadline := time.Now().Add(timeout); ; {
 			c, got := ask()
-			if c.Close(); got != "" {
+			c.Close()
+			if got != "" {
 				break
 			}
 			if time.Now().After(deadline) {

@@ -110,7 +110,8 @@ func (p *pool) finishJobOf(from fair.Address) {
 		p.jobs = append(p.jobs, next)
 		return
 	}
-	if p.shares[from]--; p.shares[from] == 0 {
+	p.shares[from]--
+	if p.shares[from] == 0 {
 		p.shares = without(p.shares, from)
 	}
 }

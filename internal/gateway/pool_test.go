@@ -130,7 +130,8 @@ func TestIdleWorkersAreReusedAndThenEnd(t *testing.T) {
 		}
 		p.Run(func() { ran++ })
 		synctest.Wait()
-		if p.Stop(); ran != 31 || p.Workers() != 0 {
+		p.Stop()
+		if ran != 31 || p.Workers() != 0 {
 			t.Errorf("%d of 31 jobs have run, and %d workers are left after stop", ran, p.Workers())
 		}
 	})

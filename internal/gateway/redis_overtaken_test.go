@@ -90,7 +90,8 @@ func (r *overtakenRead) closeClientSide() {
 func (r *overtakenRead) run(command string, meanwhile func(attempt int)) string {
 	attempt, output := 0, r.got[r.client.fd]
 	r.groups.meanwhile = func() {
-		if attempt++; attempt > 10 {
+		attempt++
+		if attempt > 10 {
 			r.t.Fatal("the read is repeated without end")
 		}
 		meanwhile(attempt)

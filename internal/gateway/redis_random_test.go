@@ -151,7 +151,8 @@ func (e *randomClient) step() error {
 // both SUBSCRIBE and SSUBSCRIBE for a key gets each message once, in the format of SUBSCRIBE.
 func (e *randomClient) toggle(kind, star, key string) error {
 	verb, on := "subscribe", false
-	if _, on = e.seen[kind+key]; on {
+	_, on = e.seen[kind+key]
+	if on {
 		verb = "unsubscribe"
 	} else {
 		e.seen[kind+key] = -1

@@ -351,7 +351,8 @@ func TestGroupConsumersShareMessages(t *testing.T) {
 			all.Go(func() {
 				for {
 					reply := c.do("XREADGROUP", "GROUP", "g", fmt.Sprint("c", i), "COUNT", "1", "BLOCK", "0", "STREAMS", "k", ">")
-					if got <- reply; strings.Contains(reply, "end") {
+					got <- reply
+					if strings.Contains(reply, "end") {
 						return
 					}
 				}

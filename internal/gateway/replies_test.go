@@ -57,7 +57,8 @@ func TestReplyBudgetStartsRepliesInOrder(t *testing.T) {
 	want("abc")
 	r.Finish(100)
 	want("abcd")
-	if r.Finish(1); r.reserved != 0 || r.waiting.Len() != 0 {
+	r.Finish(1)
+	if r.reserved != 0 || r.waiting.Len() != 0 {
 		t.Errorf("%d bytes are taken, and %d wait", r.reserved, r.waiting.Len())
 	}
 }

@@ -188,7 +188,8 @@ func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next nextAc
 		next = needInput
 	}
 	if p := c.requestState(); p != nil {
-		if p.partial = next == needInput; !p.partial {
+		p.partial = next == needInput
+		if !p.partial {
 			p.scan = Scan{}
 		}
 	}
@@ -268,7 +269,8 @@ func (rq *requests) UpdateConn(l *loop, c *conn, rest []byte) {
 	if p == nil || c.state != open || len(p.calls) == 0 && rq.closeOrHandOver(l, c, p, rest) {
 		return
 	}
-	if l.memory.Update(c); c.flags&mayHandOver != 0 {
+	l.memory.Update(c)
+	if c.flags&mayHandOver != 0 {
 		// Pause reading while a buffered request could start. That request may hand the connection
 		// over to net/http, and no read may be in progress during a handover.
 		l.setReading(c, !p.inputEnded && (len(rest) == 0 || p.partial) && rq.mayStart(l, c) && !rq.WaitsForInbox(l, c))
@@ -293,7 +295,8 @@ func (rq *requests) closeOrHandOver(l *loop, c *conn, p *requestState, rest []by
 		// Do not send the batch, so that the answers of several connections are sent together.
 		return false
 	}
-	switch l.sender.FlushConn(l, c); {
+	l.sender.FlushConn(l, c)
+	switch {
 	case why == Slow:
 		l.close(c, Slow)
 	case why != 0:

@@ -259,7 +259,8 @@ func (rq *requests) continueConn(l *loop, c *conn, p *requestState) {
 		p.bytes -= call.bytes
 		rq.endCall(l, call)
 	}
-	if p.calls = slices.Delete(p.calls, 0, n); len(p.calls) > 0 && p.calls[0].work != nil {
+	p.calls = slices.Delete(p.calls, 0, n)
+	if len(p.calls) > 0 && p.calls[0].work != nil {
 		rq.startOldestWork(l, p)
 	}
 	rq.SendAnswers(l, c, from)
@@ -343,7 +344,8 @@ func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
 	if do.MaxWait > 0 {
 		call.key, call.deadline = do.Key, time.Now().Add(do.MaxWait)
 	}
-	if call.short = do.Short; do.Ask != nil {
+	call.short = do.Short
+	if do.Ask != nil {
 		call.work = do.Ask
 		call.asks = true
 		call.reserved = 0
@@ -427,11 +429,13 @@ func (rq *requests) SendAnswers(l *loop, c *conn, from int) {
 	default:
 		at := len(leaving.bytes)
 		leaving.bytes = append(leaving.bytes, answers...)
-		if l.sender.SendFrames(l, c, leaving.bytes[at:], 0, leaving); len(leaving.bytes) > maxBatchedAnswers {
+		l.sender.SendFrames(l, c, leaving.bytes[at:], 0, leaving)
+		if len(leaving.bytes) > maxBatchedAnswers {
 			l.sender.Flush(l)
 		}
 	}
-	if rq.Answers = rq.Answers[:from]; cap(rq.Answers) > maxSpareAnswers && from == 0 {
+	rq.Answers = rq.Answers[:from]
+	if cap(rq.Answers) > maxSpareAnswers && from == 0 {
 		rq.Answers = nil
 	}
 }

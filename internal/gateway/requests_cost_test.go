@@ -24,7 +24,8 @@ func (p *serialPushProtocol) Read(s Session, in []byte, do *Step) int {
 	if last := &in[len(in)-1]; last != p.last {
 		p.last, p.moved = last, p.moved+len(in)
 	}
-	if do.Later = s.IsBusy(); do.Later {
+	do.Later = s.IsBusy()
+	if do.Later {
 		return 0
 	}
 	p.lines++
@@ -79,7 +80,8 @@ func TestTricklingHeadersAreSearchedOnce(t *testing.T) {
 	seen := func() []byte { return p.conn().in.bytes()[len(start)-2*len(field):] }
 	copy(seen(), "\r\n")
 	for _, b := range strings.Repeat(field, 20) {
-		if p.feed(string(b)); p.conn() == nil || p.conn().state != inHeaders {
+		p.feed(string(b))
+		if p.conn() == nil || p.conn().state != inHeaders {
 			t.Fatal("the start of the headers was searched again")
 		}
 	}

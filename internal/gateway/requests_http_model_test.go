@@ -222,11 +222,13 @@ func TestPushesMatchModel(t *testing.T) {
 			case 4, 5:
 				p.turn()
 			case 6:
-				if p.engine.full[publisherFD] = random.IntN(2) == 0; !p.engine.full[publisherFD] {
+				p.engine.full[publisherFD] = random.IntN(2) == 0
+				if !p.engine.full[publisherFD] {
 					p.makeWritable()
 				}
 			case 7:
-				if p.keys.crowded = random.IntN(2) == 0; !p.keys.crowded {
+				p.keys.crowded = random.IntN(2) == 0
+				if !p.keys.crowded {
 					p.admit()
 				}
 			}
@@ -302,7 +304,8 @@ func TestPushRequestMayBeSplitAnywhere(t *testing.T) {
 		p.feed(sent[:i])
 		p.turn()
 		p.feed(sent[i:])
-		if p.turn(); p.got.String() != want {
+		p.turn()
+		if p.got.String() != want {
 			t.Fatalf("cut after %q: answers %q, want %q", sent[:i], p.got.String(), want)
 		}
 	}
@@ -313,7 +316,8 @@ func TestAnswersToOneReadShareOneWrite(t *testing.T) {
 	p, writes := newPublisher(t), 0
 	p.engine.onWrite = func(_ int32, b []byte) { writes++ }
 	p.feed(strings.Repeat(request("/1", 10), 50))
-	if p.turn(); writes != 1 {
+	p.turn()
+	if writes != 1 {
 		t.Errorf("immediate answers: %d writes, want 1", writes)
 	}
 	p.keys.late = func() bool { return true }
@@ -321,7 +325,8 @@ func TestAnswersToOneReadShareOneWrite(t *testing.T) {
 	for len(p.keys.waiting) > 0 {
 		p.answer(0)
 	}
-	if p.turn(); writes != 2 {
+	p.turn()
+	if writes != 2 {
 		t.Errorf("delayed answers: %d writes, want 1", writes-1)
 	}
 }
@@ -367,12 +372,14 @@ func TestPushesOutliveTheirConnection(t *testing.T) {
 	p.answer(1) // The answer to the second request waits for the answer to the first.
 	p.turn()
 	p.loop.closeNow(p.conn(), Failed)
-	if p.loop.requests.EndPushes(idle); len(idle) != 0 {
+	p.loop.requests.EndPushes(idle)
+	if len(idle) != 0 {
 		t.Error("the end of pushes is reported while two are in progress")
 	}
 	p.answer(1)
 	p.answer(0)
-	if p.turn(); len(idle) != 1 || p.got.Len() != 0 {
+	p.turn()
+	if len(idle) != 1 || p.got.Len() != 0 {
 		t.Errorf("pushes have ended: %d, want 1; answers %q, want none", len(idle), p.got.String())
 	}
 }
@@ -488,7 +495,8 @@ type greedyEngine struct {
 
 func (e *greedyEngine) dispatch(l *loop) {
 	l.input(e.greedy, []byte(strings.Repeat(request("/many", 0), maxEffortPerTurn/effortPerPush/100+1)))
-	if e.turns++; e.turns == 1 {
+	e.turns++
+	if e.turns == 1 {
 		l.input(e.modest, []byte(request("/modest", 0)))
 	}
 }
@@ -503,7 +511,8 @@ func TestPostponedRequestIsServedFirst(t *testing.T) {
 	if strings.Contains(p.got.String(), "/modest") {
 		t.Fatal("the first turn served all requests, so the test checks nothing")
 	}
-	if p.loop.turn(); !strings.Contains(p.got.String(), "/modest") {
+	p.loop.turn()
+	if !strings.Contains(p.got.String(), "/modest") {
 		t.Errorf("the second turn answered %q, but not the postponed request", p.got.String())
 	}
 }

@@ -49,7 +49,8 @@ func (s Session) Do(f func(Session, *Step)) {
 func (rq *requests) startServerSteps(l *loop, c *conn, p *requestState) {
 	for len(p.server.waiting) > 0 && !p.exclusive {
 		f := p.server.waiting[0]
-		if p.server.waiting = p.server.waiting[1:]; len(p.server.waiting) == 0 {
+		p.server.waiting = p.server.waiting[1:]
+		if len(p.server.waiting) == 0 {
 			p.server.waiting = nil
 		}
 		rq.performServerStep(l, c, p, f)

@@ -94,7 +94,8 @@ func (feed *rosterFeed) schedule(l *loop) {
 	var pass *rosterPass
 	l.tasks = append(l.tasks, func(budget int) (more bool) {
 		if pass == nil {
-			if pass = feed.startPass(); pass == nil {
+			pass = feed.startPass()
+			if pass == nil {
 				return false
 			}
 		}

@@ -176,7 +176,8 @@ func (t *Rosters) add(name RosterName, member Member, delta int) (total int) {
 func (t *Rosters) count(name RosterName, r *roster, member Member, delta int) *tally {
 	y := &r.tally
 	if name.Kind == MemberRoster {
-		if y = r.members[member.User]; y == nil {
+		y = r.members[member.User]
+		if y == nil {
 			y = &tally{info: member.Info}
 			r.members = with(r.members, member.User, y)
 		}

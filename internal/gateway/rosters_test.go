@@ -98,7 +98,8 @@ func TestMembersFollowFromTheListAndItsChanges(t *testing.T) {
 				if isComplete {
 					clear(remote)
 				}
-				if delete(remote, e.User); e.Count > 0 {
+				delete(remote, e.User)
+				if e.Count > 0 {
 					remote[e.User] = true
 				}
 				f.g.rosters.SetRemote("other", name, []RosterEntry{e}, isComplete)
@@ -183,7 +184,8 @@ func TestWatcherLearnsOfFirstAndLastConnection(t *testing.T) {
 	f.closeNow(second, PeerClosed)
 	f.turn()
 	f.want(watcher, "u=0\n")
-	if f.closeNow(watcher, PeerClosed); f.g.rosters.byName != nil || f.memory.extra != nil {
+	f.closeNow(watcher, PeerClosed)
+	if f.g.rosters.byName != nil || f.memory.extra != nil {
 		t.Errorf("rosters are left after all clients have gone: %v", f.g.rosters.byName)
 	}
 }

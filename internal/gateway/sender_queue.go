@@ -57,7 +57,8 @@ func (q *outputQueue) push(s *budget.Ledger, c chunk, isReady bool) {
 	if c.messages > 0 {
 		q.bytes += len(c.bytes)
 	}
-	if q.own += int(c.own); c.shared != nil {
+	q.own += int(c.own)
+	if c.shared != nil {
 		q.shared += len(c.bytes)
 		s.Hold(c.shared)
 	}
@@ -69,7 +70,8 @@ func (q *outputQueue) subtract(s *budget.Ledger, c *chunk) {
 	if c.messages > 0 {
 		q.bytes -= len(c.bytes)
 	}
-	if q.own -= int(c.own); c.shared != nil {
+	q.own -= int(c.own)
+	if c.shared != nil {
 		q.shared -= len(c.bytes)
 		s.Release(c.shared)
 	}

@@ -57,10 +57,12 @@ func TestOutputQueueMatchesModel(t *testing.T) {
 			"": func(t *rapid.T) {
 				size, messages, own, shared, total := 0, 0, 0, 0, int64(0)
 				for _, c := range want {
-					if messages += int(c.messages); c.messages > 0 {
+					messages += int(c.messages)
+					if c.messages > 0 {
 						size += len(c.bytes)
 					}
-					if own += int(c.own); c.shared != nil {
+					own += int(c.own)
+					if c.shared != nil {
 						shared += len(c.bytes)
 						total = int64(c.shared.Size)
 					}

@@ -158,7 +158,8 @@ func (st *setup) ReadProxyHeader(l *loop, c *conn, b []byte) int {
 	default:
 		o, why := l.g.limiter.OriginOf(c.kind(), &h, l.peers.Place(c))
 		l.peers.SetUnproven(l, c, o)
-		if c.state = l.listenerOf(c).initialState(); why != 0 {
+		c.state = l.listenerOf(c).initialState()
+		if why != 0 {
 			l.close(c, why)
 		}
 	}

@@ -80,7 +80,8 @@ func connectMany(t *testing.T, addr string, count int) (webs, resps int64) {
 				// Back off, because a machine that is busy rejecting clients admits none.
 				pause = min(2*pause, 2*time.Second)
 				var err error
-				switch answer, err = trySubscribe(addr, web); {
+				answer, err = trySubscribe(addr, web)
+				switch {
 				case answer == "in":
 				case web && strings.HasPrefix(answer, "503 Service Unavailable ") && !strings.HasSuffix(answer, " "):
 					rejected[0].Add(1)

@@ -130,7 +130,8 @@ func (st *setup) HandOver(l *loop, c *conn, unread []byte) {
 // loop must go through detach, so that its new owner always gets the trust information about the
 // client.
 func (st *setup) detach(l *loop, c *conn) (net.Conn, origin, trust.Caller) {
-	if l.sender.FlushConn(l, c); c.hasEnded() {
+	l.sender.FlushConn(l, c)
+	if c.hasEnded() {
 		return nil, origin{}, trust.Caller{}
 	}
 	from := l.peers.Caller(l, c)
@@ -235,7 +236,8 @@ func (ln *Listener) moveToLoop(w http.ResponseWriter, o origin, begin func(*loop
 	unread, _ := io.ReadAll(io.LimitReader(buffered.Reader, int64(buffered.Reader.Buffered())))
 	if h, ok := nc.(*httpConn); ok {
 		taken := false
-		if h.closeOnce.Do(func() { taken = true }); !taken {
+		h.closeOnce.Do(func() { taken = true })
+		if !taken {
 			// The connection was already closed to make room for a new connection.
 			return net.ErrClosed
 		}
@@ -283,7 +285,8 @@ func (ln *Listener) adopt(nc net.Conn, o origin, begin func(*loop, *conn)) {
 		if s != nil {
 			l.tls.Attach(l, c, s)
 		}
-		if begin(l, c); s != nil {
+		begin(l, c)
+		if s != nil {
 			l.tls.Decrypt(l, c, nil)
 		}
 	})
@@ -340,7 +343,8 @@ func (c *prefixedConn) Read(p []byte) (int, error) {
 		return c.Conn.Read(p)
 	}
 	n := copy(p, c.unread)
-	if c.unread = c.unread[n:]; len(c.unread) == 0 {
+	c.unread = c.unread[n:]
+	if len(c.unread) == 0 {
 		c.unread = nil
 	}
 	return n, nil

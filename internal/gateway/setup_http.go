@@ -189,7 +189,8 @@ func (ln *Listener) webSocketAt(path string) webSocketRoute {
 
 // openWebSocket makes c a WebSocket connection, and answers its handshake r.
 func (st *setup) openWebSocket(l *loop, c *conn, p WebSocket, reply []byte, deflate bool, r *http.Request) {
-	if c.flags |= isWebSocket; deflate {
+	c.flags |= isWebSocket
+	if deflate {
 		c.flags |= deflates
 	}
 	l.requests.SetProtocol(l, c, p)

@@ -400,7 +400,8 @@ func (ck *checker) BeginClaims(joins []Join) {
 // Grant returns the grant for j, or refuses j. It does not block.
 func (ck *checker) Grant(j *Join) (g grant.Grant, ok bool) {
 	claim := j.Claim
-	if claim.Need |= grant.Subscribe; j.Resume || j.Device != "" {
+	claim.Need |= grant.Subscribe
+	if j.Resume || j.Device != "" {
 		claim.Need |= grant.Resume
 	}
 	g, err := ck.cfg.Access.Grant(claim)

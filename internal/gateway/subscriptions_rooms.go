@@ -104,7 +104,8 @@ func (r *Rooms) toggle(sets map[string]uint64, key string, loopBit uint64, repor
 		report(key, false)
 		return
 	}
-	if sets[key] = before ^ loopBit; before == 0 {
+	sets[key] = before ^ loopBit
+	if before == 0 {
 		report(key, true)
 	}
 }

@@ -240,11 +240,13 @@ func (ts *tlsSessions) finishHandshake(l *loop, id id, out []byte, err error) {
 	s := c.aux.tls
 	s.FinishHandshake()
 	l.g.Stats.countHandshake(s.TLS())
-	if c.flags |= isEncrypted; isChallenge(s.TLS()) {
+	c.flags |= isEncrypted
+	if isChallenge(s.TLS()) {
 		l.closeGracefully(c, PeerClosed)
 		return
 	}
-	if c.state = sniffing; c.kind() == Public {
+	c.state = sniffing
+	if c.kind() == Public {
 		c.state = expectsFirstBytes
 	}
 	l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))

@@ -21,7 +21,8 @@ func (ln *Listener) handshakeTLS(ctx context.Context, plain net.Conn, o origin, 
 	g := ln.g
 	if first == expectsProxyHeader {
 		var why Reason
-		if plain, o, why = ln.readProxyHeader(ctx, plain, o); why != 0 {
+		plain, o, why = ln.readProxyHeader(ctx, plain, o)
+		if why != 0 {
 			plain.Close()
 			g.limiter.Drop(&o, why)
 			return

@@ -116,7 +116,8 @@ func TestTLSMatchesModel(t *testing.T) {
 				io.WriteString(c, strings.Replace(subK, "$1\r\nk", "$2\r\n"+key, 1))
 				r := bufio.NewReaderSize(c, 1+rand.IntN(1<<16))
 				line, err := r.ReadString('\n')
-				if ready.Done(); line != "+h\r\n" {
+				ready.Done()
+				if line != "+h\r\n" {
 					t.Errorf("subscribed with %q, %v", line, err)
 					return
 				}
@@ -221,7 +222,8 @@ type corruptingConn struct {
 }
 
 func (c *corruptingConn) Write(p []byte) (int, error) {
-	if c.after--; c.after == -1 {
+	c.after--
+	if c.after == -1 {
 		b := bytes.Clone(p)
 		switch at := rand.IntN(len(b)); rand.IntN(3) {
 		case 0:

@@ -224,7 +224,8 @@ func (t *tokenHashes) remove(c *conn) {
 	}
 	c.flags &^= tokenExpires
 	chunk := c.index / slab.ChunkSize
-	if t.used[chunk]--; t.used[chunk] == 0 {
+	t.used[chunk]--
+	if t.used[chunk] == 0 {
 		t.chunks[chunk] = nil
 	}
 }

@@ -159,8 +159,11 @@ func (u *users) set(l *loop, c *conn, identity message.Identity) {
 	if entry.identity.User == identity.User {
 		// Keep the copy of the string that userIndex.Add has made.
 		identity.User = entry.identity.User
-	} else if u.Leave(l, c); identity.User != "" && !c.isClosing() {
-		identity.User = u.enter(l, c, identity.User)
+	} else {
+		u.Leave(l, c)
+		if identity.User != "" && !c.isClosing() {
+			identity.User = u.enter(l, c, identity.User)
+		}
 	}
 	entry.identity = identity
 	u.closeIfRevoked(l, c, identity)

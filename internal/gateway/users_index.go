@@ -54,7 +54,8 @@ func (x *userIndex) Add(user string, entry *identifiedConn, limit int) (string, 
 	defer s.mu.Unlock()
 	user = strings.Clone(user)
 	for other := s.newest[user]; other != nil && limit > 0; other = other.next {
-		if limit--; limit == 0 {
+		limit--
+		if limit == 0 {
 			return user, false
 		}
 	}
@@ -62,8 +63,11 @@ func (x *userIndex) Add(user string, entry *identifiedConn, limit int) (string, 
 	s.newest = with(s.newest, user, entry)
 	if entry.next != nil {
 		entry.next.prev = entry
-	} else if x.count.Add(1); x.observer != nil {
-		x.observer.Online(user)
+	} else {
+		x.count.Add(1)
+		if x.observer != nil {
+			x.observer.Online(user)
+		}
 	}
 	return user, true
 }
@@ -85,7 +89,8 @@ func (x *userIndex) Remove(user string, entry *identifiedConn) {
 		s.newest[user] = next
 	case s.newest[user] == entry:
 		s.newest = without(s.newest, user)
-		if x.count.Add(-1); x.observer != nil {
+		x.count.Add(-1)
+		if x.observer != nil {
 			x.observer.Offline(user)
 		}
 	}

@@ -99,7 +99,8 @@ func (vs *views) FilterOf(c *conn, ref uint32) *tagfilter.Filter {
 // removes the messages that the view leaves out from j.Missed.
 func (vs *views) Join(l *loop, c *conn, s *subscription, j *Join) {
 	var key viewKey
-	if _, key.hasDeltas = j.Encoding.(DeltaEncoding); j.Filter != nil {
+	_, key.hasDeltas = j.Encoding.(DeltaEncoding)
+	if j.Filter != nil {
 		key.filter, key.isPinged = j.Filter.Identity(), c.isPinged
 	} else if !key.hasDeltas {
 		return
@@ -142,7 +143,8 @@ func (set *subscriberSet) ensureViews() *setViews {
 // add puts v at the start of the list. A pass that is in progress does not reach it there, so new
 // views cannot prolong a pass.
 func (all *setViews) add(v *view) {
-	if v.next = all.first; v.next != nil {
+	v.next = all.first
+	if v.next != nil {
 		v.next.prev = v
 	}
 	all.first, all.byKey[v.viewKey] = v, v
@@ -173,10 +175,12 @@ func (vs *views) Leave(l *loop, c *conn, ref uint32) {
 	vs.viewers = without(vs.viewers, id)
 	many.views.viewers.Remove(c.index)
 	v.members.Remove(c.index)
-	if vs.charge(l, v); v.members.Len() > 0 {
+	vs.charge(l, v)
+	if v.members.Len() > 0 {
 		return
 	}
-	if many.views.remove(v); many.views.first == nil {
+	many.views.remove(v)
+	if many.views.first == nil {
 		many.views = nil
 	}
 }
@@ -219,7 +223,8 @@ func (vs *views) charge(l *loop, v *view) {
 		l.memory.AddExtra(l.conns.At(v.payer), -v.paid)
 		v.paid = 0
 	}
-	if v.payer = payer; payer != 0 && size != v.paid {
+	v.payer = payer
+	if payer != 0 && size != v.paid {
 		l.memory.AddExtra(l.conns.At(payer), size-v.paid)
 		v.paid = size
 	}

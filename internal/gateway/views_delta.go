@@ -78,7 +78,8 @@ func (vs *views) ShareBase(l *loop, c *conn, s *subscription) {
 		v.last = &message.Message{ID: own.ID, Form: own.Form, Payload: bytes.Clone(own.Payload)}
 		vs.charge(l, v)
 	}
-	if w.base = v.last; own.Form != v.last.Form || !bytes.Equal(own.Payload, v.last.Payload) {
+	w.base = v.last
+	if own.Form != v.last.Form || !bytes.Equal(own.Payload, v.last.Payload) {
 		w.base = nil
 	}
 }

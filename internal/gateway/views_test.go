@@ -140,7 +140,8 @@ func TestViewsDeliverWhatSubscribersAskFor(t *testing.T) {
 		push := func(t *rapid.T) {
 			for range rapid.IntRange(1, 4).Draw(t, "messages") {
 				m, expire := coloredMessage{color: rapid.SampledFrom([]string{"red", "blue", "green"}).Draw(t, "color")}, time.Duration(0)
-				if m.isStored = rapid.Bool().Draw(t, "stored"); m.isStored {
+				m.isStored = rapid.Bool().Draw(t, "stored")
+				if m.isStored {
 					expire = time.Hour
 				}
 				f.pushColored(fmt.Sprint(len(pushed)), m.color, expire)
@@ -183,7 +184,8 @@ func TestViewsDeliverWhatSubscribersAskFor(t *testing.T) {
 				f.closeNow(c, PeerClosed)
 			}
 		}
-		if f.turn(); f.views.viewers != nil || f.memory.extra != nil || f.subs.sets.InUse() != 1 {
+		f.turn()
+		if f.views.viewers != nil || f.memory.extra != nil || f.subs.sets.InUse() != 1 {
 			rt.Fatalf("%d viewers, the charges %v and %d sets are left", len(f.views.viewers), f.memory.extra, f.subs.sets.InUse()-1)
 		}
 	})
@@ -219,7 +221,8 @@ func TestPatchesContinueAfterRecovery(t *testing.T) {
 		c := f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: patching{count: new(int)}, Resume: true, Check: inAnswer}})
 		f.runJobs()
 		f.pushColored("live", "red", time.Hour)
-		if f.turn(); !strings.HasSuffix(f.got[c.fd].String(), " live missed\n") {
+		f.turn()
+		if !strings.HasSuffix(f.got[c.fd].String(), " live missed\n") {
 			t.Errorf("with Check = %t, the client got %q, want a patch against the missed message", inAnswer, f.got[c.fd])
 		}
 	}

@@ -37,10 +37,12 @@ func EachField(payload []byte, yield func(name, value []byte)) error {
 	}
 	for ; count > 0; count -= 2 {
 		var name, value []byte
-		if name, rest, ok = takeBulk(rest); !ok {
+		name, rest, ok = takeBulk(rest)
+		if !ok {
 			return ErrFields
 		}
-		if value, rest, ok = takeBulk(rest); !ok {
+		value, rest, ok = takeBulk(rest)
+		if !ok {
 			return ErrFields
 		}
 		yield(name, value)

@@ -62,7 +62,8 @@ func (c *compactor) dropSpace() {
 // scanValue scans a value and the white space around it. It fails if the value has more levels of
 // objects and arrays than the given depth.
 func (c *compactor) scanValue(depth int) (ok bool) {
-	switch c.dropSpace(); {
+	c.dropSpace()
+	switch {
 	case c.accept('"'):
 		ok = c.scanString()
 	case c.accept('{'):
@@ -78,7 +79,8 @@ func (c *compactor) scanValue(depth int) (ok bool) {
 
 // scanElements scans the rest of an object or array, including the given closing bracket.
 func (c *compactor) scanElements(closing byte, depth int) bool {
-	if c.dropSpace(); c.accept(closing) {
+	c.dropSpace()
+	if c.accept(closing) {
 		return true
 	}
 	for (closing == ']' || c.scanName()) && c.scanValue(depth) {
@@ -104,7 +106,8 @@ func (c *compactor) scanString() bool {
 		for at < len(text) && text[at] >= ' ' && text[at] != '"' && text[at] != '\\' {
 			at++
 		}
-		if c.at = at; !c.accept('\\') {
+		c.at = at
+		if !c.accept('\\') {
 			return c.accept('"')
 		}
 		if !c.scanEscape() {

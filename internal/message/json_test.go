@@ -85,7 +85,8 @@ func checkJSON(t interface{ Fatalf(string, ...any) }, payload []byte) {
 		if want := reference(payload, old); want != string(got.Msg) {
 			t.Fatalf("AppendJSON(%q, old %v) has the msg %q, want %q", payload, old, got.Msg, want)
 		}
-		if m.Text = utf8.Valid(payload); !bytes.Equal(m.AppendJSON(nil, old, true), out) {
+		m.Text = utf8.Valid(payload)
+		if !bytes.Equal(m.AppendJSON(nil, old, true), out) {
 			t.Fatalf("AppendJSON(%q, old %v) = %q when it is known to be text, want %q", payload, old, m.AppendJSON(nil, old, true), out)
 		}
 	}

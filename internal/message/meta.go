@@ -157,7 +157,8 @@ func DecodeMeta(encoded []byte) (*Meta, error) {
 	for at := 0; at < len(encoded); {
 		kind := encoded[at]
 		size, n := binary.Uvarint(encoded[at+1:])
-		if at += 1 + n; n <= 0 || size > uint64(len(encoded)-at) {
+		at += 1 + n
+		if n <= 0 || size > uint64(len(encoded)-at) {
 			return nil, ErrMeta
 		}
 		if int(kind) < len(values) {

@@ -22,7 +22,8 @@ const (
 // idempotency key: only a stored message can have one, and the sender could not know that this
 // message would not be stored.
 func (t *Table) SetLifetime(push *message.Push, chosen time.Duration) (isDecided bool) {
-	if push.Expire = chosen; chosen != DefaultLifetime && chosen != Forever {
+	push.Expire = chosen
+	if chosen != DefaultLifetime && chosen != Forever {
 		return true
 	}
 	policy := t.For(push.Key)

@@ -122,7 +122,8 @@ func (t *Table) For(key string) *Policy {
 	at := t.find(key)
 	if at == 0 && t.separator != "" {
 		key = strings.TrimPrefix(key, PrivateMarker)
-		if at = t.find(key); at == 0 && t.NamesNamespace(key) {
+		at = t.find(key)
+		if at == 0 && t.NamesNamespace(key) {
 			return &t.unknown
 		}
 	}

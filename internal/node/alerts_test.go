@@ -34,7 +34,8 @@ func TestAlertsAndDashboardUseExistingMetrics(t *testing.T) {
 		}
 		for _, labels := range labelListPattern.FindAllStringSubmatch(text, -1) {
 			for label := range strings.SplitSeq(labels[1]+labels[2]+labels[3], ",") {
-				if label = strings.TrimSpace(label); !available.hasLabel(label) {
+				label = strings.TrimSpace(label)
+				if !available.hasLabel(label) {
 					t.Errorf("%s names the label %q, which no metric has", file, label)
 				}
 			}

@@ -63,8 +63,11 @@ func (k *keyService) publishNow(ctx context.Context, pushes []message.Push) []me
 func (k *keyService) Delete(ctx context.Context, key string, ids ...int64) (deleted int, err error) {
 	if len(ids) > 0 {
 		deleted, err = k.versions.Delete(ctx, key, ids...)
-	} else if deleted, err = k.streams.DeleteMessages(ctx, k.hub, key); err == nil {
-		err = k.versions.ForgetKey(ctx, key)
+	} else {
+		deleted, err = k.streams.DeleteMessages(ctx, k.hub, key)
+		if err == nil {
+			err = k.versions.ForgetKey(ctx, key)
+		}
 	}
 	k.report(key, ids, deleted, err)
 	return deleted, err

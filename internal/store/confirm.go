@@ -47,7 +47,8 @@ func confirm(ctx context.Context, s Store, key string, from int64, isExpected fu
 	if r, ok := s.(Shared); ok && err == nil && len(found) == 0 && r.WaitsForReplicas() {
 		// RangeDurable vouches only for the messages that it returns. An old server cannot complete
 		// the wait, so the read after it reaches the current one.
-		if err = r.AwaitReplicas(ctx, key); err == nil {
+		err = r.AwaitReplicas(ctx, key)
+		if err == nil {
 			found, err = durable.RangeDurable(ctx, key, from, 1)
 		}
 	}

@@ -119,7 +119,8 @@ func (c *WireClient) Next() (r WireReply) {
 			c.unread = strings.Split(strings.TrimSpace(string(frame)), "\n")
 		}
 		line := c.unread[0]
-		if c.unread = c.unread[1:]; line == "{}" {
+		c.unread = c.unread[1:]
+		if line == "{}" {
 			// Answer the ping. If this write fails, the next read fails too and reports it.
 			_ = c.Conn.Write(ctx, websocket.MessageText, []byte("{}"))
 			continue

@@ -91,7 +91,8 @@ func NewCluster(t *testing.T, cfg ClusterConfig) *Cluster {
 	for i := range cfg.Nodes {
 		c.Add(fmt.Sprintf("n%d", i+1))
 	}
-	if c.Registry = c.StaticRegistry(); cfg.Registry != nil {
+	c.Registry = c.StaticRegistry()
+	if cfg.Registry != nil {
 		c.Registry = cfg.Registry(c)
 	}
 	if cfg.Idle {

@@ -128,7 +128,8 @@ func (p *RawConn) ExpectMatch(pattern string, lines int) {
 	var got string
 	for range lines {
 		line, err := p.Reader.ReadString('\n')
-		if got += line; err != nil {
+		got += line
+		if err != nil {
 			p.T.Fatal(err)
 		}
 	}
@@ -155,7 +156,8 @@ func (p *RawConn) ReadRest() string {
 	var all strings.Builder
 	for {
 		line, err := p.Reader.ReadString('\n')
-		if all.WriteString(line); err != nil {
+		all.WriteString(line)
+		if err != nil {
 			return all.String()
 		}
 	}

@@ -178,7 +178,8 @@ func (l *Ledger) checkKey(t *testing.T, key string, stored []StoredMessage) {
 			t.Errorf("%s: ID %d is %s, want the acknowledged %s", key, m.ID, m.Payload, want)
 		}
 		var publisher, number int
-		if fmt.Sscanf(m.Payload, `"%d %d"`, &publisher, &number); number <= lastOf[publisher] {
+		fmt.Sscanf(m.Payload, `"%d %d"`, &publisher, &number)
+		if number <= lastOf[publisher] {
 			t.Errorf("%s: %s is stored after number %d of the same publisher", key, m.Payload, lastOf[publisher])
 		}
 		last, lastOf[publisher] = m.ID, number

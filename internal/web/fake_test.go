@@ -64,7 +64,8 @@ func (k *fakeKeys) Publish(ctx context.Context, pushes []message.Push) []message
 	receipts := make([]message.Receipt, len(pushes))
 	failed := map[string]bool{}
 	for i, p := range pushes {
-		if receipts[i] = k.publish(p, failed[p.Key]); receipts[i].Err != nil {
+		receipts[i] = k.publish(p, failed[p.Key])
+		if receipts[i].Err != nil {
 			failed[p.Key] = true
 		}
 	}

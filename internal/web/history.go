@@ -90,7 +90,8 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, g grant.Gr
 	pages, last := 0, int64(0)
 	err = h.forEachPage(ctx, func(page []byte, id int64) error {
 		h.length += int64(len(page))
-		if pages++; pages == 1 && len(page) <= smallPageBytes {
+		pages++
+		if pages == 1 && len(page) <= smallPageBytes {
 			h.singlePage = page
 		} else {
 			h.singlePage = nil
@@ -134,7 +135,8 @@ func (h *history) readPage(ctx context.Context, from int64) (page []byte, last i
 	found, err := grant.Use(h.grant, grant.History, func(key string) ([]message.Message, error) {
 		return h.cfg.Keys.Range(readCtx, key, from, h.lastID, false, 0, maxPageBytes)
 	})
-	if found = mergeLegacyMessages(found, h.legacyMessages, from, h.lastID); err != nil || len(found) == 0 {
+	found = mergeLegacyMessages(found, h.legacyMessages, from, h.lastID)
+	if err != nil || len(found) == 0 {
 		return nil, 0, err
 	}
 	h.hasGap = h.hasGap || message.HasGap(found, max(from-1, 0))

@@ -27,7 +27,8 @@ func HasMoreElements(text []byte, limit int, rawMember string) bool {
 			name = text[start:min(i, len(text))]
 		case '[', '{':
 			isMember := depth > 0 && depth < len(isArray) && !isArray[depth]
-			if depth++; rawDepth == 0 && isMember && bytes.EqualFold(name, []byte(rawMember)) {
+			depth++
+			if rawDepth == 0 && isMember && bytes.EqualFold(name, []byte(rawMember)) {
 				rawDepth = depth
 			}
 			if depth < len(isArray) {

@@ -197,10 +197,12 @@ func (l *legacyAPI) parseMany(body []byte) (payload []byte, keys keyList, err er
 	if json.Unmarshal(body, &members) != nil {
 		return nil, "", BadBody("the body is not an object of strings")
 	}
-	if payload = []byte(members['m']); !json.Valid(payload) {
+	payload = []byte(members['m'])
+	if !json.Valid(payload) {
 		return nil, "", BadBody("m is not exactly one JSON value, as text")
 	}
-	if keys = keyList(members['k']).unique(); keys == "" {
+	keys = keyList(members['k']).unique()
+	if keys == "" {
 		return nil, "", BadBody("k names no key")
 	}
 	if maxBytes := l.cfg.Settings().MaxMessageBytes; len(payload) > maxBytes {

@@ -24,7 +24,8 @@ func FuzzKeyList(f *testing.F) {
 		}
 		if list := keyList(text).unique(); list != "" {
 			for chunk := range list.chunks() {
-				if got = append(got, chunk...); len(chunk) > MaxBatchItems {
+				got = append(got, chunk...)
+				if len(chunk) > MaxBatchItems {
 					t.Errorf("a chunk has %d keys", len(chunk))
 				}
 			}

@@ -30,7 +30,8 @@ func TestMergeLegacyMessages(t *testing.T) {
 			for _, id := range row.remote {
 				legacy = append(legacy, message.Message{ID: id})
 			}
-			if page = mergeLegacyMessages(page, legacy, from, 60); len(page) == 0 {
+			page = mergeLegacyMessages(page, legacy, from, 60)
+			if len(page) == 0 {
 				break
 			}
 			for _, m := range page {

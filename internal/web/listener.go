@@ -149,7 +149,8 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	for name, value := range rt.pathValues(segments) {
 		r.SetPathValue(name, value)
 	}
-	if r.Pattern = rt.pattern; rt.isStream {
+	r.Pattern = rt.pattern
+	if rt.isStream {
 		rt.handler.ServeHTTP(w, r)
 		return
 	}

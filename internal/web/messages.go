@@ -114,7 +114,8 @@ func parseListQuery(q url.Values) (listQuery, error) {
 		}
 	}
 	if q.Has("limit") {
-		if s.limit, err = strconv.Atoi(q.Get("limit")); err != nil || s.limit < 1 || s.limit > MaxPageItems {
+		s.limit, err = strconv.Atoi(q.Get("limit"))
+		if err != nil || s.limit < 1 || s.limit > MaxPageItems {
 			return s, BadParameter("limit is a number from 1 to %d", MaxPageItems)
 		}
 	}
@@ -161,7 +162,8 @@ func (l *listener) serveMessages(r *http.Request) (any, error) {
 func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery) (found []message.Message, more bool, err error) {
 	q := message.RangeQuery{Key: key, From: s.from, To: s.to, Reverse: s.reverse, Limit: min(s.limit+1, maxExcerptMessages)}
 	e, err := l.readExcerpt(ctx, q)
-	if found = e.Messages; err == nil && !e.Complete && len(found) <= s.limit {
+	found = e.Messages
+	if err == nil && !e.Complete && len(found) <= s.limit {
 		if len(found) == 0 { // Only the first message can exceed the size of a page.
 			if err := ReserveMessage(ctx, AnyMessage); err != nil {
 				return nil, false, err

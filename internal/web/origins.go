@@ -26,7 +26,8 @@ func (l *listener) mayReadResponse(r *http.Request) bool {
 // pageOrigin returns the origin of the web page that caused r, or "null" if the browser does not
 // reveal it. isPage is false for programs and for URLs that a user has typed.
 func pageOrigin(r *http.Request) (origin string, isPage bool) {
-	if origin = r.Header.Get("Origin"); origin != "" {
+	origin = r.Header.Get("Origin")
+	if origin != "" {
 		return origin, true
 	}
 	if u, err := url.Parse(r.Referer()); err == nil && u.Host != "" {

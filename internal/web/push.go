@@ -152,7 +152,8 @@ func parseOptionsInLoop(query []byte, push *message.Push) (ok bool) {
 		// net/http refuses a semicolon in a query.
 		case string(name) == "replace" && push.Meta == nil && !bytes.ContainsRune(value, ';'):
 			push.Meta = new(message.Meta)
-			if push.Meta.Name, err = url.QueryUnescape(string(value)); err == nil {
+			push.Meta.Name, err = url.QueryUnescape(string(value))
+			if err == nil {
 				err = message.CheckName(push.Meta.Name)
 			}
 		default:

@@ -75,7 +75,8 @@ func (l *listener) addSignedRoute(method, path string, verify func(*SignedReques
 		}
 		return l.serveSigned(w, r, handle)
 	})})
-	if entry.isSigned = true; method == http.MethodPost {
+	entry.isSigned = true
+	if method == http.MethodPost {
 		l.signedRoutes = append(l.signedRoutes, &signedRoute{entry, verify, l.cfg.Metrics.loopMetricsFor(path)})
 	}
 }
@@ -119,7 +120,8 @@ func (l *listener) perform(ctx context.Context, a Action, address string) (any, 
 	response, err := a.Respond(ctx)
 	if err == nil && a.Audit != nil {
 		a.Audit.Address = address
-		if a.Audit.Log(l.cfg.Log); l.cfg.RecordAction != nil {
+		a.Audit.Log(l.cfg.Log)
+		if l.cfg.RecordAction != nil {
 			l.cfg.RecordAction(*a.Audit)
 		}
 	}

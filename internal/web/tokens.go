@@ -107,7 +107,8 @@ func (l *listener) serveRevokeTokens(w http.ResponseWriter, r *http.Request) (an
 	}
 	var tokens []string
 	if hasBody {
-		if tokens = []string{request.Token}; request.Token == "" {
+		tokens = []string{request.Token}
+		if request.Token == "" {
 			return nil, BadBody("give the token to revoke, or no body at all to revoke all tokens of the key")
 		}
 	}

@@ -112,7 +112,8 @@ func (c *strictClient) expectPush(text string) {
 			c.pushes = append(c.pushes, c.next())
 		}
 		line := c.pushes[0]
-		if c.pushes = c.pushes[1:]; line != "{}" { // Skip pings.
+		c.pushes = c.pushes[1:]
+		if line != "{}" { // Skip pings.
 			expectContains(c.t, "the next push", line, text)
 			return
 		}
@@ -143,7 +144,8 @@ func outcome(reply string) string {
 
 func expectOutcome(t *testing.T, action, got, want string) {
 	t.Helper()
-	if got = outcome(got); got != want {
+	got = outcome(got)
+	if got != want {
 		t.Errorf("%s: got %s, want %s", action, got, want)
 	}
 }

@@ -67,7 +67,8 @@ func (a alert) expectSameAs(t *testing.T, p health.Problem) {
 	}
 	_, description, _ := strings.Cut(a.text, "description: >-")
 	description, _, _ = strings.Cut(description, "manual: ")
-	if description = strings.Join(strings.Fields(description), " "); !strings.HasSuffix(description, p.Do) {
+	description = strings.Join(strings.Fields(description), " ")
+	if !strings.HasSuffix(description, p.Do) {
 		t.Errorf("%s advises:\n%s\nand the problem:\n%s", a.name, description, p.Do)
 	}
 }

@@ -141,7 +141,8 @@ func startRealCentrifugo(t *testing.T, file string, environ []string) string {
 // expect compares an outcome with that of the model, and reports whether the two are equal.
 func (s *importedServer) expect(what string, got, want any) bool {
 	s.t.Helper()
-	if s.seen[fmt.Sprint(what, " ", want)] = true; got != want {
+	s.seen[fmt.Sprint(what, " ", want)] = true
+	if got != want {
 		s.t.Errorf("%s: got %v, but the model has %v, after\n%s", what, got, want, strings.Join(s.log, "\n"))
 	}
 	return got == want
@@ -266,7 +267,8 @@ func (s *importedServer) connect(channel string) *importedClient {
 		options.HTTPHeader.Set("Origin", origin)
 	}
 	conn, _, err := websocket.Dial(testkit.TimeoutContext(s.t), "ws://"+s.public+"/connection/websocket", options)
-	if s.expect("origin", err == nil, s.model.allowsOrigin(origin)); err != nil {
+	s.expect("origin", err == nil, s.model.allowsOrigin(origin))
+	if err != nil {
 		return nil
 	}
 	user, token := pickOne(s.dice, "42", "42", "43", refusedUser, ""), (*modelToken)(nil)

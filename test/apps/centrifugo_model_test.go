@@ -89,7 +89,8 @@ func (c *modelConfig) connect(token *modelToken, proxyUser string) (*modelClient
 			}
 			client.subscribed[channel] = true
 		}
-		if client.user = token.user; client.user == "" && c.noAnonymousTokens {
+		client.user = token.user
+		if client.user == "" && c.noAnonymousTokens {
 			return nil, "3507"
 		}
 	case c.connectProxy && proxyUser == refusedUser:

@@ -202,7 +202,8 @@ func moveToVariables(d dice, version int, table optionTable, prefix string) (env
 					value = strings.Join(list, " ")
 				}
 				environ = append(environ, fmt.Sprint(variable, "=", value))
-				if delete(table, key); value == true || value == false {
+				delete(table, key)
+				if value == true || value == false {
 					table[key] = value == false // The variable must override the file.
 				}
 			}

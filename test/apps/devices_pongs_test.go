@@ -37,7 +37,8 @@ func (c *pongClient) await(text string) string {
 			c.unread = strings.Split(strings.TrimSpace(string(frame)), "\n")
 		}
 		line := c.unread[0]
-		if c.unread = c.unread[1:]; line == "{}" {
+		c.unread = c.unread[1:]
+		if line == "{}" {
 			c.pings++
 		}
 		if line == text || text != "{}" && strings.Contains(line, text) {

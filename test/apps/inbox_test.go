@@ -58,7 +58,8 @@ func (c *inboxClient) next() string {
 	if err := json.Unmarshal([]byte(c.lines[0]), &r); err != nil {
 		c.T.Fatal(err)
 	}
-	if c.lines = c.lines[1:]; r.Error.Code != 0 {
+	c.lines = c.lines[1:]
+	if r.Error.Code != 0 {
 		return fmt.Sprint("error ", r.Error.Code)
 	}
 	return string(slices.Concat(r.RPC.Data, r.Push.Message.Data, r.Push.Pub.Data))

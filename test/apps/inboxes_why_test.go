@@ -71,7 +71,8 @@ func TestSupportLearnsWhyNoEmailWasSent(t *testing.T) {
 	}
 	ids, news := map[string]string{}, n.PushID("news:all", "1", "")
 	for _, c := range cases {
-		if ids[c.user] = n.PushID("inbox:%23"+c.user, "1", c.query); c.user == "seen" {
+		ids[c.user] = n.PushID("inbox:%23"+c.user, "1", c.query)
+		if c.user == "seen" {
 			n.admin("POST", "/v1/keys/inbox:%23seen/inbox?user=seen", `{"seen":"`+ids["seen"]+`"}`, "")
 		}
 	}

@@ -60,11 +60,13 @@ func TestPresenceListsSubscribersOfAllProtocolsInPages(t *testing.T) {
 	var listed []string
 	for after, pages := "", 0; pages == 0 || after != ""; pages++ {
 		page := testkit.ParseJSON[presencePage](t, askPresence(n, presenceRoom, "?limit=2&after="+after))
-		if after = page.Next; page.NumClients != 5 || page.NumUsers != 3 || len(page.Clients) != min(2, 5-2*pages) {
+		after = page.Next
+		if page.NumClients != 5 || page.NumUsers != 3 || len(page.Clients) != min(2, 5-2*pages) {
 			t.Fatalf("page %d is %+v, want a part of 5 clients and 3 users", pages, page)
 		}
 		for _, m := range page.Clients {
-			if listed = append(listed, m.Client); m.Info.Name != m.User {
+			listed = append(listed, m.Client)
+			if m.Info.Name != m.User {
 				t.Errorf("the member %+v does not have the info of its token", m)
 			}
 		}

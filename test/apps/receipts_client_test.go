@@ -23,7 +23,8 @@ func TestGoClientAcknowledgesOnlyWhatItHasHandled(t *testing.T) {
 		defer cancel()
 		got := ""
 		err := client.Subscribe(ctx, cfg, func(m client.Message) error {
-			if got += string(m.Payload); len(got) == len(want) {
+			got += string(m.Payload)
+			if len(got) == len(want) {
 				return errCrash
 			}
 			return nil

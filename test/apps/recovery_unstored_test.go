@@ -68,7 +68,8 @@ func TestChangedExpireHidesNoMissedMessage(t *testing.T) {
 		if r.Error.Code != 0 || r.Subscribe.Recovered {
 			t.Errorf("after expire changed from %s to %s, got %+v, want recovered = false", expire[0], expire[1], r)
 		}
-		if _, r = recoverFrom(n, "k", r.Subscribe, 0); r.Subscribe.Recovered != (expire[1] != "0s") {
+		_, r = recoverFrom(n, "k", r.Subscribe, 0)
+		if r.Subscribe.Recovered != (expire[1] != "0s") {
 			t.Errorf("the second recovery with expire = %s has recovered = %v", expire[1], r.Subscribe.Recovered)
 		}
 	}

@@ -35,7 +35,8 @@ func expectFired(n *testkit.Node, key string, want ...string) {
 	for _, m := range n.StoredMessages(key) {
 		got = append(got, m.Payload)
 	}
-	if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+	slices.Sort(got)
+	if !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 		n.T.Errorf("%s has the messages %q, want %q", key, got, want)
 	}
 }

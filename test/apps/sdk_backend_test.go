@@ -100,7 +100,8 @@ type sdkTransport struct {
 // connect starts a client, and tells it to connect to n.
 func (tr sdkTransport) connect(t *testing.T, n *testkit.Node, r testkit.CentrifugeRequest) *testkit.CentrifugeClient {
 	t.Helper()
-	if r.URL = n.Public[0]; tr.name != "websocket" {
+	r.URL = n.Public[0]
+	if tr.name != "websocket" {
 		r.Transports = []string{tr.name}
 	}
 	return tr.kind.Connect(t, r)

@@ -74,7 +74,8 @@ func groupOwners(n *testkit.Node) (users []string) {
 		for _, g := range p.Groups {
 			users = append(users, g.User)
 		}
-		if after = p.Next; after == "" {
+		after = p.Next
+		if after == "" {
 			return users
 		}
 	}

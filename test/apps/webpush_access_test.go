@@ -49,7 +49,8 @@ func TestAckAndWebPushAdmitTheClientsThatMaySubscribe(t *testing.T) {
 		if got := testkit.DoHTTP(t, "GET", n.PublicURL(path), "", "Cookie", "user=ann"); got.Status != c.status {
 			t.Errorf("GET %s: %d %s, want %d", path, got.Status, got.Body, c.status)
 		}
-		if sendWebPushRequest(n, "POST", c.key, c.token, b.JSON(), c.status, "", "Cookie", "user=ann"); c.status == 200 {
+		sendWebPushRequest(n, "POST", c.key, c.token, b.JSON(), c.status, "", "Cookie", "user=ann")
+		if c.status == 200 {
 			browsers[c.key] = b
 			pushAndWake(n, url.PathEscape(c.key), "1")
 		}
@@ -86,7 +87,8 @@ func TestWebPushAsksTheHookAfterTheJWTHasExpired(t *testing.T) {
 	if got := listed.Await(1)[0]; got.Msg != nil {
 		t.Errorf("the user whose connection token has expired gets %s, want no payload", got.Text)
 	}
-	if awaitWebPushUsers(n, "asked", "ann"); len(bob.Requests()) > 0 {
+	awaitWebPushUsers(n, "asked", "ann")
+	if len(bob.Requests()) > 0 {
 		t.Errorf("the user whom the hook refuses gets %s", bob.Requests()[0].Text)
 	}
 }

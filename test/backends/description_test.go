@@ -187,7 +187,8 @@ func TestOpenAPIHasTheParametersOfEachRoute(t *testing.T) {
 			}
 		}
 		// The node's list is not exact about the reason for the audit log.
-		if known, described = sortedWithout(known, "reason"), sortedWithout(described, "reason"); !slices.Equal(known, described) {
+		known, described = sortedWithout(known, "reason"), sortedWithout(described, "reason")
+		if !slices.Equal(known, described) {
 			t.Errorf("%s takes the parameters %v, but %s has %v", id, known, descriptionFile, described)
 		}
 	}

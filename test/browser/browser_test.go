@@ -74,7 +74,8 @@ func runInBrowsers(t *testing.T, test func(t *testing.T, b *browser)) {
 			}
 			launch := b.command(t)
 			t.Parallel()
-			if b.once.Do(func() { b.startErr = b.start(launch) }); b.startErr != nil {
+			b.once.Do(func() { b.startErr = b.start(launch) })
+			if b.startErr != nil {
 				t.Fatalf("start %s: %v\n%s", b.name, b.startErr, &b.output)
 			}
 			test(t, b)

@@ -159,7 +159,8 @@ func TestWebSocketInNodeJS(t *testing.T) {
 			t.Fatalf("Node got %.100s, want %.100s", got.Msg, payload)
 		}
 	}
-	if lines.Scan(); lines.Text() != "closed 1000" {
+	lines.Scan()
+	if lines.Text() != "closed 1000" {
 		t.Errorf("Node printed %q, want closed 1000", lines.Text())
 	}
 	if err := cmd.Wait(); err != nil {

@@ -117,7 +117,8 @@ func TestCentrifugeDeltasLiveAndInRecovery(t *testing.T) {
 		n.Push("other", data, "")
 	}
 	d.key = "other"
-	if d.expect(want[:3]); int(d.proxy.SentToClients.Load()-before) < 2*size*len(d.all) {
+	d.expect(want[:3])
+	if int(d.proxy.SentToClients.Load()-before) < 2*size*len(d.all) {
 		t.Error("a namespace without deltas sent patches")
 	}
 }
@@ -180,7 +181,8 @@ func TestCentrifugeDeltasAfterChangeOfOwner(t *testing.T) {
 			want = append(want, documentVersion(0, len(want), size))
 			relay.Push(d.key, want[len(want)-1], "?expire=600")
 		}
-		if d.expect(want); int(d.proxy.SentToClients.Load()) > size*len(d.all) {
+		d.expect(want)
+		if int(d.proxy.SentToClients.Load()) > size*len(d.all) {
 			t.Errorf("the clients got %d bytes for 4 small changes, want patches", d.proxy.SentToClients.Load())
 		}
 	}

@@ -36,7 +36,8 @@ func TestCentrifugeReportsSecondGap(t *testing.T) {
 			}
 			return
 		}
-		if position = r.Push.Pub.Offset; position >= later[0] {
+		position = r.Push.Pub.Offset
+		if position >= later[0] {
 			missing--
 		}
 	}
@@ -176,7 +177,8 @@ func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
 	c.Send(frame)
 	for received := 0; received < keys; {
 		r := c.Next()
-		if received += len(r.Subscribe.Publications); r.Push.Pub != nil {
+		received += len(r.Subscribe.Publications)
+		if r.Push.Pub != nil {
 			received++
 		} else if !r.Subscribe.Recovered {
 			t.Fatalf("after %d messages: got %+v, want a message or a recovered subscription", received, r)

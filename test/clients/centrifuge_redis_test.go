@@ -70,7 +70,8 @@ func TestCentrifugeResumesDuringPushes(t *testing.T) {
 		var pushing sync.WaitGroup
 		pushing.Go(func() { want = n.PushLabeled(key, count, "x") })
 		got := resumeAll(c, []string{key}, 0, count)[key]
-		if pushing.Wait(); !slices.Equal(got, want) {
+		pushing.Wait()
+		if !slices.Equal(got, want) {
 			t.Fatalf("%s: got the messages %v, want %v", key, got, want)
 		}
 		_ = c.Conn.CloseNow()

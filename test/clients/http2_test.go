@@ -120,7 +120,8 @@ func TestHTTP2SubscribersCountAsConnections(t *testing.T) {
 		}
 		n.Push("k", "1", "")
 		s.Expect("k", "1")
-		if first.Body.Close(); want == 429 {
+		first.Body.Close()
+		if want == 429 {
 			testkit.Eventually(t, "the address may subscribe again", func() bool { return c.Do("GET", "/v1/sub/k", "").StatusCode == http.StatusOK })
 		}
 	}
@@ -149,7 +150,8 @@ func TestHTTP2SubscriberGetsNoticeAtShutdown(t *testing.T) {
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if s.Expect("k", "1"); s.Next().End == "" {
+	s.Expect("k", "1")
+	if s.Next().End == "" {
 		t.Error("the subscriber gets no disconnect notice")
 	}
 }

@@ -49,7 +49,8 @@ func TestSDKResumesAfterKills(t *testing.T) {
 	}
 	stop()
 	for _, s := range subscribers {
-		if <-s.Ended; !errors.Is(s.Err, context.Canceled) || s.Connected < 4 {
+		<-s.Ended
+		if !errors.Is(s.Err, context.Canceled) || s.Connected < 4 {
 			t.Errorf("%s: ended with %v after %d connections, want as ctx did after at least 4", s.Name, s.Err, s.Connected)
 		}
 	}
@@ -93,7 +94,8 @@ func TestSDKRefusals(t *testing.T) {
 		} {
 			tt.cfg.After = "0"
 			s := testkit.SubscribeSDK(t.Context(), tt.name, tt.cfg)
-			if <-s.Ended; !errors.Is(s.Err, tt.want) || s.Connected != 0 && scheme == "tcp://" {
+			<-s.Ended
+			if !errors.Is(s.Err, tt.want) || s.Connected != 0 && scheme == "tcp://" {
 				t.Errorf("%s, %s: ended with %v, want %v", scheme, tt.name, s.Err, tt.want)
 			}
 		}
@@ -102,7 +104,8 @@ func TestSDKRefusals(t *testing.T) {
 		testkit.Eventually(t, "a good token gets messages", func() bool { return s.Has(id) })
 		n.RegisterToken("k", `{"token":"another"}`)
 		n.RevokeTokens("k", `{"token":"`+token+`"}`, `{"closed":1,"revoked":1}`)
-		if <-s.Ended; !errors.Is(s.Err, client.ErrToken) {
+		<-s.Ended
+		if !errors.Is(s.Err, client.ErrToken) {
 			t.Errorf("%s: after its token was revoked it ended with %v, want %v", scheme, s.Err, client.ErrToken)
 		}
 		token = n.RegisterToken("k", "")

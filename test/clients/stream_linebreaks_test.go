@@ -25,7 +25,8 @@ func TestLineFormatsEscapeUnicodeLineBreaks(t *testing.T) {
 	for _, want := range []string{`{"text":"\u0085\u2028\u2029"}`, `"live\u0085\u2028\u2029"`} {
 		for name, s := range streams {
 			for line := ""; !strings.Contains(line, want); {
-				if line = s.Line(); strings.ContainsAny(line, breaks) {
+				line = s.Line()
+				if strings.ContainsAny(line, breaks) {
 					t.Fatalf("%s: got %q", name, line)
 				}
 			}

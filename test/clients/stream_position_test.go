@@ -41,7 +41,8 @@ func TestEventsKeepAnUnknownPositionUntilTheGapNotice(t *testing.T) {
 		}
 	}
 	s.Next()
-	if line = s.Line(); !strings.HasPrefix(line, "id: ") || strings.HasSuffix(line, unknown) {
+	line = s.Line()
+	if !strings.HasPrefix(line, "id: ") || strings.HasSuffix(line, unknown) {
 		t.Errorf("the gap notice ends with %q, want an ID with the new position", line)
 	}
 }

@@ -55,7 +55,8 @@ func (s proxiedStream) expect(t *testing.T, want string) {
 		line = s.Line()
 	}
 	var m testkit.StreamMessage
-	if s.Read(line, &m); string(m.Msg) != want {
+	s.Read(line, &m)
+	if string(m.Msg) != want {
 		t.Fatalf("%s: got %+v, want %s", s.key, m, want)
 	}
 }

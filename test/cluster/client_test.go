@@ -156,7 +156,8 @@ func (d *testClient) stop() {
 func (d *testClient) recordSubscribed() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.connects++; d.connects == 1 {
+	d.connects++
+	if d.connects == 1 {
 		close(d.firstSubscribed)
 	}
 }

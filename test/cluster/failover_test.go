@@ -194,7 +194,8 @@ func (f *failover) pushOnAllPaths() (check func()) {
 		db.Exec(fmt.Sprintf("SELECT %s.push('%s', '1')", db.Schema, keys["outbox"]))
 	}
 	return func() {
-		if pushing.Wait(); f.t.Failed() {
+		pushing.Wait()
+		if f.t.Failed() {
 			return
 		}
 		// Clients can miss an unstored message that is pushed just after its key has moved.
@@ -244,7 +245,8 @@ func TestPushesWaitForFrozenNode(t *testing.T) {
 		result := make(chan error, 1)
 		go func() { result <- push(ctx, dropped) }()
 		f.awaitMetric(waiting, 1)
-		if leave(); <-result == nil {
+		leave()
+		if <-result == nil {
 			t.Errorf("%s: a push to a frozen node has succeeded", name)
 		}
 		f.awaitMetric(waiting, 0)

@@ -64,7 +64,8 @@ func startOnPostgres(t *testing.T, cfg testkit.ClusterConfig) *storeCluster {
 		Cluster: testkit.NewCluster(t, cfg), server: db.Server,
 		secret: func() (secret string) {
 			var exists bool
-			if db.Scan("SELECT to_regclass('gopush.cluster_secret') IS NOT NULL", &exists); exists {
+			db.Scan("SELECT to_regclass('gopush.cluster_secret') IS NOT NULL", &exists)
+			if exists {
 				db.Scan("SELECT coalesce(min(secret), '') FROM gopush.cluster_secret", &secret)
 			}
 			return secret

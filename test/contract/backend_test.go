@@ -188,7 +188,8 @@ func (r *room) credential(kind contract.CredentialKind, f flaw) contract.Credent
 
 func (c *cell) sign(claims jwt.MapClaims, secret string, expires time.Time) string {
 	c.t.Helper()
-	if claims["iat"] = time.Now().Unix(); !expires.IsZero() {
+	claims["iat"] = time.Now().Unix()
+	if !expires.IsZero() {
 		claims["exp"] = expires.Unix()
 	}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret))
@@ -220,7 +221,8 @@ func userOf(cred contract.Credential) string {
 // client returns a client of the cell's path that has not made its request yet.
 func (r *room) client(cred contract.Credential) *contract.Client {
 	client := r.c.path.NewClient(r.c.t, r.c.path.AddrOf(r.c.node()), r.key, cred)
-	if client.Latest = r.latest; r.c.path.UsesWebPush {
+	client.Latest = r.latest
+	if r.c.path.UsesWebPush {
 		client.Browser = r.c.site.push.NewBrowser()
 	}
 	if r.c.path.UsesPhone {

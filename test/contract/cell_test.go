@@ -43,7 +43,8 @@ func firstKind(p *contract.Path, kinds contract.CredentialKind) contract.Credent
 	if kinds == 0 {
 		kinds = p.Accepts
 	}
-	if kinds &= p.Accepts; kinds&contract.UserJWT != 0 {
+	kinds &= p.Accepts
+	if kinds&contract.UserJWT != 0 {
 		return contract.UserJWT
 	}
 	return kinds & -kinds // the lowest bit
@@ -59,7 +60,8 @@ func (c *cell) leave() {
 // pause lets another cell work while c waits for something that takes long.
 func (c *cell) pause(wait func()) {
 	<-c.slot
-	if c.slot = c.run.laterSlots; c.isUrgent {
+	c.slot = c.run.laterSlots
+	if c.isUrgent {
 		c.slot = make(chan struct{}, 1)
 	}
 	defer func() { c.slot <- struct{}{} }()

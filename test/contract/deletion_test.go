@@ -26,7 +26,8 @@ func (r *room) absentUser() *contract.Client {
 // messages.
 func (r *room) expectStored(client *contract.Client, m contract.Message, count int) {
 	r.c.t.Helper()
-	if r.admit(client); r.c.path.Kind != contract.Count {
+	r.admit(client)
+	if r.c.path.Kind != contract.Count {
 		r.expectDelivery(client, m)
 	} else if client.Count() < count {
 		r.c.t.Fatalf("the client counts %d messages, want at least %d: %s", client.Count(), count, client)

@@ -74,7 +74,8 @@ func (e ending) run(c *cell) {
 	if c.path.IsLive() && (!settles || c.path.Kind == contract.Notice) {
 		c.check("idle", func() string { return c.findDelivery(idle, r.latest) })
 	}
-	if releaseWaiting(); waiting != nil {
+	releaseWaiting()
+	if waiting != nil {
 		c.check("waiting", func() string { return r.findAccess(waiting, waiting.Answer()) })
 		if c.path.Right == "publish" {
 			c.check("sent", func() string { return r.findPayload(waiting) })

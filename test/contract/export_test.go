@@ -115,7 +115,8 @@ func (w *site) findUnlistedTraces(t *testing.T, user string) (traces []string) {
 		traces = append(traces, describeUnlisted(b)...)
 		return nil
 	})
-	if err = source.Export(t.Context(), batcher); err == nil {
+	err = source.Export(t.Context(), batcher)
+	if err == nil {
 		err = batcher.Flush()
 	}
 	if err != nil {

@@ -54,7 +54,8 @@ func stallClients(c *cell) {
 	before := c.node().PeakHeap()
 	for range stalledClients {
 		client := r.newUser()
-		if client.Stall(); isStored {
+		client.Stall()
+		if isStored {
 			client.Send()
 		} else {
 			r.admit(client)

@@ -48,7 +48,8 @@ func (r *room) findSilentGap(client *contract.Client, missed, next contract.Mess
 // expectNoGap shows that the path works: the client resumes, gets m, and is not told of a gap.
 func (r *room) expectNoGap(client *contract.Client, m contract.Message) {
 	r.c.t.Helper()
-	if r.expectDelivery(r.admit(client), m); client.HasGapNotice() {
+	r.expectDelivery(r.admit(client), m)
+	if client.HasGapNotice() {
 		r.c.t.Fatalf("a client that has missed nothing gets a gap notice: %s", client)
 	}
 }

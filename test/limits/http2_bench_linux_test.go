@@ -88,7 +88,8 @@ func serveHTTP2Baseline(t *testing.T, addr string) {
 	cert, key, _ := testkit.SelfSigned(t, t.TempDir())
 	t.Fatal(http.ListenAndServeTLS(addr, cert, key, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		event, _ := io.ReadAll(r.Body)
-		if mu.Lock(); r.Method == http.MethodPost {
+		mu.Lock()
+		if r.Method == http.MethodPost {
 			defer mu.Unlock()
 			for _, events := range subscribers {
 				events <- event

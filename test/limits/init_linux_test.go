@@ -129,7 +129,8 @@ func (s *initServer) push(count int, target string, want int) {
 			defer c.Close()
 			fmt.Fprintf(c, "POST /backend/v1/push/%s HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer %s\r\nContent-Length: 1\r\n\r\n1", target, s.apiKey)
 			response, err := http.ReadResponse(bufio.NewReader(c), nil)
-			if failures[i] = err; err == nil && response.StatusCode != want {
+			failures[i] = err
+			if err == nil && response.StatusCode != want {
 				failures[i] = errors.New(response.Status)
 			}
 		})

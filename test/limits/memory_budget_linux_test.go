@@ -146,7 +146,8 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 				_, err := p.Reader.ReadString('\n') // Skip the confirmation, +h.
 				for got := 0; err == nil && got < messages; {
 					var line string
-					if line, err = p.Reader.ReadString('\n'); strings.HasPrefix(line, `{"msg"`) {
+					line, err = p.Reader.ReadString('\n')
+					if strings.HasPrefix(line, `{"msg"`) {
 						got++
 					}
 				}

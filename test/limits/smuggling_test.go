@@ -213,7 +213,8 @@ func TestNoSmuggling(t *testing.T) {
 			if len(want) == 0 {
 				t.Fatalf("seed %d, stream %d: net/http does not answer the request before %q", seed, i, stream)
 			}
-			if want = want[1:]; strings.Join(got, "\n") != strings.Join(want, "\n") {
+			want = want[1:]
+			if strings.Join(got, "\n") != strings.Join(want, "\n") {
 				t.Errorf("seed %d, stream %d:\n%q\nis answered\n%s\nby net/http alone\n%s", seed, i, stream, strings.Join(got, "\n"), strings.Join(want, "\n"))
 			}
 			answered += len(want)

@@ -42,7 +42,8 @@ func TestSoak(t *testing.T) {
 			s.run(*soakTime)
 			s.check(t)
 			slow, kicked := n.ClosedCount("slow"), n.ClosedCount("kicked")
-			if t.Logf("%v were closed as slow and %v kicked", slow, kicked); min(slow, kicked) == 0 && isLongSoak() {
+			t.Logf("%v were closed as slow and %v kicked", slow, kicked)
+			if min(slow, kicked) == 0 && isLongSoak() {
 				t.Error("want some of both")
 			}
 			expectFootprint(n, before)
@@ -137,7 +138,8 @@ func expectFootprint(n *testkit.Node, before footprint) {
 	}
 	var now footprint
 	for deadline := time.Now().Add(testkit.WaitTimeout); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		if now = measureFootprint(n); now.within(most) {
+		now = measureFootprint(n)
+		if now.within(most) {
 			n.T.Logf("when all had left: %+v", now)
 			return
 		}

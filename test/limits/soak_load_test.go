@@ -25,7 +25,8 @@ func (s *soak) publish(ctx context.Context, self, of int) error {
 		if err := s.push(client, s.clients[i].key, "3600"); err != nil {
 			return err
 		}
-		if sleep.For(ctx, time.Duration(rand.IntN(5))*time.Millisecond); ctx.Err() != nil {
+		sleep.For(ctx, time.Duration(rand.IntN(5))*time.Millisecond)
+		if ctx.Err() != nil {
 			break
 		}
 	}

@@ -131,7 +131,8 @@ func (u *greedyUser) fillUntilRefused(fill func(*greedyUser) string) {
 	refusal := ""
 	for i := 0; i < attempts && refusal == ""; i++ {
 		// On a busy machine, Redis can miss a health check. That is no refusal of this user.
-		if refusal = fill(u); strings.HasSuffix(refusal, "store unavailable") {
+		refusal = fill(u)
+		if strings.HasSuffix(refusal, "store unavailable") {
 			testkit.Eventually(u.t, "the store to accept pushes", func() bool { return u.node.TryPush("probe", "1", "") == nil })
 			refusal = ""
 		}

@@ -107,7 +107,8 @@ func reconnectMain(setting string) (exitCode int) {
 	for i := range got {
 		resuming.Go(func() {
 			ids, err := resumeWithRetries(addr, "storm-"+strconv.Itoa(i%keys), count)
-			if got[i] = (reconnectResult{Key: i % keys, IDs: ids}); err != nil {
+			got[i] = (reconnectResult{Key: i % keys, IDs: ids})
+			if err != nil {
 				got[i].Err = err.Error()
 			}
 		})

@@ -87,7 +87,8 @@ func (l *pushLoad) push(key int) {
 		err := l.pushOne(url, strconv.Itoa(l.acked[key]))
 		l.mu.Lock()
 		l.latencies = append(l.latencies, time.Since(due))
-		if l.err = cmp.Or(l.err, err); err == nil {
+		l.err = cmp.Or(l.err, err)
+		if err == nil {
 			l.acked[key]++
 		}
 		l.mu.Unlock()

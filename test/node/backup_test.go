@@ -129,7 +129,8 @@ func askCentrifuge(n *testkit.Node, command string) string {
 	defer conn.CloseNow()
 	var reply []byte
 	for _, text := range []string{`{"id":1,"connect":{}}`, command} {
-		if err = conn.Write(n.T.Context(), websocket.MessageText, []byte(text)); err == nil {
+		err = conn.Write(n.T.Context(), websocket.MessageText, []byte(text))
+		if err == nil {
 			_, reply, err = conn.Read(n.T.Context())
 		}
 		if err != nil {

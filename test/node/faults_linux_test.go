@@ -119,7 +119,8 @@ func TestPowerLoss(t *testing.T) {
 		b.Inject(fmt.Sprint("clock ", []string{"0s", "2m", "-2m"}[i%3]))
 		ended := l.Watch(b.Node, "shared")
 		l.PublishUntil(b.Node, 6, 100, func() {
-			if b.Inject("clock 0s"); loss == "" {
+			b.Inject("clock 0s")
+			if loss == "" {
 				b.Kill()
 			} else {
 				b.Inject(loss)
@@ -164,7 +165,8 @@ func TestClockJumpsKeepIDsIncreasing(t *testing.T) {
 			if m := p.Next(); id <= last || m.ID != id {
 				t.Errorf("with the clock %s ahead ID %d arrived after %d, and the subscriber got %d", ahead, id, last, m.ID)
 			}
-			if last = id; expire != "0" {
+			last = id
+			if expire != "0" {
 				ids = append(ids, id)
 			}
 		}

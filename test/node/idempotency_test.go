@@ -301,7 +301,8 @@ func testRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T, cfg testkit.
 func retryUntilAcknowledged(t *testing.T, what string, push func() error) {
 	var err error
 	for end := time.Now().Add(testkit.WaitTimeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if err = push(); err == nil {
+		err = push()
+		if err == nil {
 			return
 		}
 	}

@@ -81,7 +81,8 @@ func testConsumersShareStream(t *testing.T, a, b *testkit.Node) {
 				if acknowledged, err := client.XAck(ctx, "jobs", "g", m.ID).Result(); acknowledged != 1 {
 					t.Errorf("XACK = %d, %v, want 1", acknowledged, err)
 				}
-				if done[i] = append(done[i], m.ID); m.Values["job"] == "stop" {
+				done[i] = append(done[i], m.ID)
+				if m.Values["job"] == "stop" {
 					return
 				}
 			}

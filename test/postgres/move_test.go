@@ -128,7 +128,8 @@ func expectGap(n *testkit.Node, key string) {
 func expectTrue(t *testing.T, db *server.Database, sql string) {
 	t.Helper()
 	var isTrue bool
-	if db.Scan(inSchema(db, sql), &isTrue); !isTrue {
+	db.Scan(inSchema(db, sql), &isTrue)
+	if !isTrue {
 		t.Errorf("%s is false", sql)
 	}
 }

@@ -76,7 +76,8 @@ func TestOutboxManual(t *testing.T) {
 	expect(`{"n":2}`)
 	n.ExpectProblems("outbox_rejected")
 	var key, reason string
-	if db.Scan(block("rejected"), nil, &key, &reason); key != "user-17" || !strings.Contains(reason, "wake_after") {
+	db.Scan(block("rejected"), nil, &key, &reason)
+	if key != "user-17" || !strings.Contains(reason, "wake_after") {
 		t.Errorf("the rejected row has the key %q and the reason %q, want user-17 and wake_after", key, reason)
 	}
 	waitForEmptyOutbox(db)

@@ -120,7 +120,8 @@ func (a *accessLoad) playRounds(ctx, loading context.Context, members []*member)
 		if err := a.endRound(ctx, loading, round, members); err != nil || loading.Err() != nil {
 			return err
 		}
-		if members = a.joinRound(ctx, round+1); awaitServed(loading, members) != nil {
+		members = a.joinRound(ctx, round+1)
+		if awaitServed(loading, members) != nil {
 			return nil // The load has ended, so these members keep their access.
 		}
 	}

@@ -93,7 +93,8 @@ func (a *accessLoad) endAccess(ctx context.Context, m *member, n *Node, rng *ran
 		if n, err = a.sendUntilApplied(ctx, q, n, rng); err != nil {
 			return fmt.Errorf("%s %s has not succeeded: %w", q.method, q.target, err)
 		}
-		if m.wakeUpsEndedAt = a.r.ledger.now(); i == 0 {
+		m.wakeUpsEndedAt = a.r.ledger.now()
+		if i == 0 {
 			m.readsEndedAt = m.wakeUpsEndedAt
 		}
 	}

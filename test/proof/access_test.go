@@ -105,7 +105,8 @@ func TestAccessEndsWhileNodeIsAway(t *testing.T) {
 			cfg.Access.AllRooms = cfg.Access.AllRooms && (i == 0 || !isLight())
 			setSingleFault(&cfg, test.fault, test.node, test.length)
 			report := run(t, cfg)
-			if t.Log(report); report.HasViolations() {
+			t.Log(report)
+			if report.HasViolations() {
 				t.Error("guarantees were violated")
 			}
 		})

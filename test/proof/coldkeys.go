@@ -60,7 +60,8 @@ func (r *run) pushToColdKeys(ctx context.Context) {
 	for i := range coldKeyPushers * len(protocols) {
 		p := r.newPusher(len(protocols)*r.cfg.Load.Pushers+i, protocols[i%len(protocols)])
 		p.nextKey, p.maxRepeatable = func() *keyLog { return r.nextColdKeyFor(p) }, coldKeyRepeatable
-		if p.maxInterval = coldKeyPushInterval; p.protocol.unstoredOnly {
+		p.maxInterval = coldKeyPushInterval
+		if p.protocol.unstoredOnly {
 			p.maxInterval = 25 * coldKeyPushInterval
 		}
 		all.Go(func() { p.run(ctx) })

@@ -85,7 +85,8 @@ func sendFaultCommand(ctx context.Context, socket, command string) error {
 	if err != nil {
 		return err
 	}
-	if reply = strings.TrimSpace(reply); reply != "ok" {
+	reply = strings.TrimSpace(reply)
+	if reply != "ok" {
 		return fmt.Errorf("%w: %s: %s", errCommandRejected, command, reply)
 	}
 	return nil

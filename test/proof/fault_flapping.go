@@ -52,7 +52,8 @@ func (f *flappingFault) Inject(ctx context.Context) error {
 		for {
 			pause()
 			err = errors.Join(err, f.fault.Heal(ctx))
-			if pause(); err != nil || flapping.Err() != nil {
+			pause()
+			if err != nil || flapping.Err() != nil {
 				f.done <- err
 				return
 			}

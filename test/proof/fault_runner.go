@@ -39,7 +39,8 @@ func (r *run) injectFaults(ctx context.Context, abort context.CancelFunc) error 
 	for i := range errs {
 		steps := newSchedule(r.cfg.Seed+uint64(i)<<32, kinds[i], r.cfg.Duration, r.cfg.FaultInterval)
 		schedules.Go(func() {
-			if errs[i] = r.runSchedule(ctx, steps); errs[i] != nil {
+			errs[i] = r.runSchedule(ctx, steps)
+			if errs[i] != nil {
 				abort()
 			}
 		})
@@ -83,7 +84,8 @@ func (r *run) runStep(ctx context.Context, s scheduledFault) error {
 	var before ringStates
 	if s.kind.MaxRingChanges > 0 {
 		var err error
-		if before, err = r.awaitFullRing(ctx); err != nil || ctx.Err() != nil {
+		before, err = r.awaitFullRing(ctx)
+		if err != nil || ctx.Err() != nil {
 			return err
 		}
 	}

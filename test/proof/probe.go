@@ -30,7 +30,8 @@ func (r *run) probe(ctx context.Context, deadline time.Duration) {
 	for deadline = max(deadline, r.ledger.now()+minProbeDuration); r.ledger.now() < deadline && ctx.Err() == nil; {
 		r.awaitConnected(ctx)
 		sent := r.pushProbes(ctx, p)
-		if notReceiving = r.awaitProbes(ctx, sent); len(notReceiving) == 0 {
+		notReceiving = r.awaitProbes(ctx, sent)
+		if len(notReceiving) == 0 {
 			return
 		}
 		r.logf("%d subscribers did not receive the probes, such as %v; %s", len(notReceiving), notReceiving[0], notReceiving[0].describeRecentEvents())

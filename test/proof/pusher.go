@@ -120,7 +120,8 @@ func (p *pusher) repeat(ctx context.Context, m *push) {
 	if err != nil {
 		return
 	}
-	if m.repeats++; id != m.id {
+	m.repeats++
+	if id != m.id {
 		m.otherIDs = append(m.otherIDs, id)
 	}
 }
@@ -195,7 +196,8 @@ func (p *pusher) attempt(ctx context.Context, m *push) (acknowledged bool) {
 	case err == nil:
 		m.id, m.acked, m.ackedAt = id, true, p.r.ledger.now()
 	case errors.As(err, new(refusedError)), errors.As(err, new(unexpectedError)):
-		if m.refusals++; m.refusals == 1 {
+		m.refusals++
+		if m.refusals == 1 {
 			p.r.ledger.recordRefusal(began, err)
 		}
 	case !errors.As(err, new(unsentError)):

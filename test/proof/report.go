@@ -104,7 +104,8 @@ const maxFindings = 20
 // addFinding adds a finding.
 func (r *Report) addFinding(f Finding) {
 	r.AllFindings = append(r.AllFindings, f)
-	if r.Violations[f.Violation]++; r.Violations[f.Violation] <= maxFindings {
+	r.Violations[f.Violation]++
+	if r.Violations[f.Violation] <= maxFindings {
 		r.Findings = append(r.Findings, f)
 	}
 }

@@ -43,7 +43,8 @@ func (c *clientConn) readReply() (v respValue, err error) {
 		return v, err
 	}
 	attribute := v
-	if v, err = c.readValue(); err == nil && len(attribute.list) == 2 && attribute.list[0].text == "id" {
+	v, err = c.readValue()
+	if err == nil && len(attribute.list) == 2 && attribute.list[0].text == "id" {
 		v.id = attribute.list[1].text
 	}
 	return v, err
@@ -69,7 +70,8 @@ func (c *clientConn) readValue() (v respValue, err error) {
 	if err != nil {
 		return v, fmt.Errorf("redis: unexpected reply %.60q", head)
 	}
-	if v.null = size < 0; v.null {
+	v.null = size < 0
+	if v.null {
 		return v, nil
 	}
 	if v.kind == '$' || v.kind == '=' {

@@ -100,7 +100,8 @@ func (s *scenarioRun) await(what string, done func(*subscriber) bool) {
 		return
 	}
 	for waiting := slices.Clone(s.subscribers); ; sleep.For(s.ctx, 5*time.Millisecond) {
-		if waiting = slices.DeleteFunc(waiting, done); len(waiting) == 0 {
+		waiting = slices.DeleteFunc(waiting, done)
+		if len(waiting) == 0 {
 			return
 		}
 		if s.ctx.Err() != nil {

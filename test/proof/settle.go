@@ -48,7 +48,8 @@ func (r *run) settle(ctx context.Context) (histories [][]storedMessage, err erro
 func (r *run) probeAndReadHistories(ctx context.Context, deadline time.Duration) (histories [][]storedMessage, err error) {
 	r.probe(ctx, deadline)
 	r.logf("probed")
-	if histories, err = r.readHistories(ctx, r.pushedKeys()); err == nil {
+	histories, err = r.readHistories(ctx, r.pushedKeys())
+	if err == nil {
 		err = ctx.Err()
 	}
 	return histories, err

@@ -44,7 +44,8 @@ func (l *streamLoad) writeAlone(ctx context.Context, s *streamLog) {
 	for left := 1 + w.rng.IntN(60); left >= 0; left-- {
 		a := w.newAppend()
 		a.closes, a.startedAt = left == 0, l.r.ledger.now()
-		if s.appends[0] = append(s.appends[0], a); !w.appendFrom(ctx, a.seq) {
+		s.appends[0] = append(s.appends[0], a)
+		if !w.appendFrom(ctx, a.seq) {
 			break
 		}
 		l.pause(ctx, w.rng, 4*l.r.cfg.Load.MaxPushInterval)

@@ -68,7 +68,8 @@ func (r *streamReader) knowsOfLoss() bool {
 func (r *streamReader) run(ctx context.Context) {
 	for !r.ended && ctx.Err() == nil {
 		r.lastErr = r.read(ctx)
-		if r.stoppedAt = r.r.ledger.now(); r.r.cfg.LosesData && r.knowsOfLoss() {
+		r.stoppedAt = r.r.ledger.now()
+		if r.r.cfg.LosesData && r.knowsOfLoss() {
 			return
 		}
 		if errors.As(r.lastErr, new(unexpectedError)) {
@@ -152,7 +153,8 @@ func (r *streamReader) readEvents(resp *http.Response) error {
 				StreamClosed       bool
 				StreamClosedReason string
 			}
-			if err = json.Unmarshal([]byte(data), &control); err == nil {
+			err = json.Unmarshal([]byte(data), &control)
+			if err == nil {
 				r.closedReason = control.StreamClosedReason
 				pending, err = nil, r.advance(pending, control.StreamNextOffset, control.StreamClosed)
 			}

@@ -202,7 +202,8 @@ func (p *producer) countFailure(a *streamAppend, began time.Duration, err error)
 	switch {
 	case errors.As(err, new(refusedError)):
 		// Only the first sending of a recorded append counts as a push.
-		if a.refusals++; a.refusals == 1 && slices.Contains(p.stream.appends[p.number], a) {
+		a.refusals++
+		if a.refusals == 1 && slices.Contains(p.stream.appends[p.number], a) {
 			p.r.ledger.recordRefusal(began, err)
 		}
 	case !errors.As(err, new(unsentError)):

@@ -250,7 +250,8 @@ func (sub *subscriber) recordConnected(n *Node, again bool) {
 func (sub *subscriber) recordClosed(reason error) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
-	if sub.closeReason = reason; sub.open {
+	sub.closeReason = reason
+	if sub.open {
 		sub.open = false
 		sub.record(event{kind: eventClosed})
 	}

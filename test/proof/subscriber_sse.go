@@ -75,7 +75,8 @@ func readEvent(r *bufio.Reader) (e serverEvent, err error) {
 		if err != nil {
 			return serverEvent{}, err
 		}
-		if line = strings.TrimRight(line, "\r\n"); line == "" {
+		line = strings.TrimRight(line, "\r\n")
+		if line == "" {
 			return e, nil
 		}
 		field, value, _ := strings.Cut(line, ":")

@@ -16,7 +16,8 @@ func checkStreamWithLosses(s *streamLog, l *Ledger, report *Report) {
 		c.addFinding(WrongAnswer, "it was created at %.3f s, and its writer was refused: %v", s.startedAt.Seconds(), r.err)
 	}
 	for _, at := range s.repairedAt {
-		if report.Checks["repairs of streams"]++; !hasLost(at) {
+		report.Checks["repairs of streams"]++
+		if !hasLost(at) {
 			c.addFinding(Lost, "its producer had to repeat acknowledged appends at %.3f s", at.Seconds())
 		}
 	}

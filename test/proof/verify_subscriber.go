@@ -181,11 +181,13 @@ func (c *keyChecker) checkGapNotices(sub *subscriber) {
 	for _, e := range sub.events {
 		switch e.kind {
 		case eventOpened:
-			if resumed, since = last, e.at; !e.remembersNotices {
+			resumed, since = last, e.at
+			if !e.remembersNotices {
 				notice = -1
 			}
 		case eventGap:
-			if notice = max(notice, e.id); e.id == 0 {
+			notice = max(notice, e.id)
+			if e.id == 0 {
 				notice = 1 << 62
 			}
 			c.checkNoticeJustified(sub, e, last)

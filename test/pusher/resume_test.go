@@ -119,7 +119,8 @@ func TestDeviceWithoutRoomGetsGap(t *testing.T) {
 			c.expectEvents("a", "1")
 			return
 		}
-		if c.drop(); page == 2000 {
+		c.drop()
+		if page == 2000 {
 			t.Fatal("the store takes any number of positions")
 		}
 	}
@@ -285,7 +286,8 @@ func TestPongCancelsWakeUp(t *testing.T) {
 		if i&2 != 0 {
 			c.subscribe("a")
 		}
-		if c.signIn(`{"id":"` + id + `"}`); i&2 == 0 {
+		c.signIn(`{"id":"` + id + `"}`)
+		if i&2 == 0 {
 			c.subscribe("a")
 		}
 		if i&4 != 0 {
@@ -302,7 +304,8 @@ func TestPongCancelsWakeUp(t *testing.T) {
 	}
 	select {
 	case users := <-woken:
-		if slices.Sort(users); !slices.Equal(users, want) {
+		slices.Sort(users)
+		if !slices.Equal(users, want) {
 			t.Errorf("the users %q are woken, want %q", users, want)
 		}
 	case <-time.After(testkit.WaitTimeout):

@@ -123,7 +123,8 @@ func TestRedisCLISubscribes(t *testing.T) {
 				until := func(line string) {
 					t.Helper()
 					for lines.Scan() {
-						if seen = append(seen, lines.Text()); lines.Text() == line {
+						seen = append(seen, lines.Text())
+						if lines.Text() == line {
 							return
 						}
 					}

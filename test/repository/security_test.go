@@ -178,7 +178,8 @@ func untestedClaims(page string) (claims []string) {
 			if !absoluteWord.MatchString(sentence) {
 				continue
 			}
-			if tests--; tests < 0 {
+			tests--
+			if tests < 0 {
 				claims = append(claims, strings.TrimPrefix(sentence, "- "))
 			}
 		}

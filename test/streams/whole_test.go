@@ -30,7 +30,8 @@ func TestLateReadersGetTheWholeStream(t *testing.T) {
 					t.Fatal(err)
 				}
 				for _, v := range values {
-					if count++; v.N != count-1 {
+					count++
+					if v.N != count-1 {
 						t.Fatalf("%s of %s: got part %d, want %d", name, key, v.N, count-1)
 					}
 				}
@@ -46,7 +47,8 @@ func readPages(s stream) (arrays []string) {
 	for offset := "-1"; ; {
 		a := s.public("GET", "?offset="+offset)
 		expect(s.t, a, http.StatusOK, "")
-		if arrays, offset = append(arrays, a.Body), a.Header.Get("Stream-Next-Offset"); a.Header.Get("Stream-Closed") == "true" {
+		arrays, offset = append(arrays, a.Body), a.Header.Get("Stream-Next-Offset")
+		if a.Header.Get("Stream-Closed") == "true" {
 			return arrays
 		}
 	}

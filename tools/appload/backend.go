@@ -59,7 +59,8 @@ func (r *rig) postAdmin(path, body string) { r.post("http://"+r.cluster[0].admin
 func (r *rig) post(url, body string, headers ...string) {
 	var err error
 	for range 20 {
-		if _, err = r.request("POST", url, body, headers...); err == nil {
+		_, err = r.request("POST", url, body, headers...)
+		if err == nil {
 			return
 		}
 		r.failures.Add(1)

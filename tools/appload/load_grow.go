@@ -133,7 +133,8 @@ func (r *rig) measureCopy(users int) {
 	for _, step := range []struct{ direction, from, to string }{{"to", "source.toml", "embedded.toml"}, {"from", "embedded.toml", "target.toml"}} {
 		began, before := time.Now(), cpuTime(r.store.pid)
 		cmd := r.command(r.binary, "copy-store", "--from", step.from, "--to", step.to)
-		if r.output(cmd); r.err() != nil {
+		r.output(cmd)
+		if r.err() != nil {
 			return
 		}
 		cpu := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime() + cpuTime(r.store.pid) - before

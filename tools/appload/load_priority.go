@@ -77,7 +77,8 @@ func measurePriority(r *rig, phones, batchSize int) {
 		hook.awaitEvent(r.inbox(i))
 	}
 	r.note("the latest of %d codes is %.2f s late on its phone, and %.2f s at the webhook", len(deadlines), onPhone.Seconds(), onWebhook.Seconds())
-	if slices.Sort(delays); len(delays) > 0 {
+	slices.Sort(delays)
+	if len(delays) > 0 {
 		r.note("the median code is %.2f s late on its phone", delays[len(delays)/2].Seconds())
 	}
 	r.note("%.0f phones and %.0f events a second", float64(phones)/(last-time.Second).Seconds(), events)

@@ -227,7 +227,8 @@ func (d *driver) subscribe(r request) error {
 		config.GetToken = func(centrifuge.SubscriptionTokenEvent) (string, error) { return d.nextToken(&r.Tokens, r.Channel) }
 	}
 	config.Delta, config.TagsFilter = centrifuge.DeltaType(r.Delta), r.Filter.build()
-	if config.JoinLeave = r.JoinLeave; r.Data != "" {
+	config.JoinLeave = r.JoinLeave
+	if r.Data != "" {
 		config.Data = []byte(r.Data)
 	}
 	if r.Since != nil {

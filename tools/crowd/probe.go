@@ -184,7 +184,8 @@ func connectUser(t target, key string) (u *user, err error) {
 // notify pushes a message to the user, and records its latency or sets u.err.
 func (u *user) notify() {
 	sent, err := u.publisher.push(u.key, u.received+1)
-	if u.err = cmp.Or(u.err, err); u.err != nil {
+	u.err = cmp.Or(u.err, err)
+	if u.err != nil {
 		return
 	}
 	u.err = u.readUpTo(u.received + 1)

@@ -134,7 +134,8 @@ func (j *Journal) flush() error {
 		lines = append([]byte{'\n'}, lines...)
 	}
 	err := j.appendToFile(lines)
-	if j.hasPartialLine = err != nil; err != nil {
+	j.hasPartialLine = err != nil
+	if err != nil {
 		return fmt.Errorf("keep what administrators do: %w", err)
 	}
 	return nil

@@ -85,7 +85,8 @@ type Access struct {
 func (a *Access) Decide(r Request) Verdict {
 	policy := a.Namespaces.For(r.Key)
 	if r.Action == Count {
-		if r.Action = Presence; policy.Presence.Class == namespace.Unset {
+		r.Action = Presence
+		if policy.Presence.Class == namespace.Unset {
 			r.Action = Subscribe
 		}
 	}
@@ -265,7 +266,8 @@ func (a *Access) UsesToken(r Request) bool {
 	for r.Action = range Presence + 1 {
 		r.Proof = message.NoProof
 		without := a.Decide(r)
-		if r.Proof = message.TokenProof; a.Decide(r) != without {
+		r.Proof = message.TokenProof
+		if a.Decide(r) != without {
 			return true
 		}
 	}

@@ -121,7 +121,8 @@ var sampleReaders = [...]sampleReader{
 func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
 	r := s.client
 	r.IsConnected = r.User != ""
-	if r.Key = s.before + prefix + s.after; s.isUnknown {
+	r.Key = s.before + prefix + s.after
+	if s.isUnknown {
 		r.Key += old.Namespaces.Separator()
 	}
 	if next.Namespaces.For(r.Key) != next.Namespaces.For(prefix) && s.before != "" && prefix != "" {

@@ -200,7 +200,8 @@ func (s *jwks) fetch(ctx context.Context) {
 	}
 	s.mu.Lock()
 	before, failed, first := s.set, s.lastErr != nil, s.fetchesEnded == 0
-	if s.lastErr = err; err == nil {
+	s.lastErr = err
+	if err == nil {
 		s.set, s.fetchedAt = set, s.now()
 	}
 	s.mu.Unlock()

@@ -75,7 +75,8 @@ func (t *jws) parseHeader(text []byte) error {
 	var keyID jwtkey.Text
 	_ = json.Unmarshal(header.Kid, &keyID) // A missing or invalid kid leaves keyID empty.
 	t.algorithm, t.keyID = jwtkey.Algorithm(header.Alg), string(keyID)
-	if t.method = jwt.GetSigningMethod(t.algorithm); t.method == nil || t.algorithm == "none" {
+	t.method = jwt.GetSigningMethod(t.algorithm)
+	if t.method == nil || t.algorithm == "none" {
 		return withDetail(ErrMalformed, "its algorithm %.16q is not supported", header.Alg)
 	}
 	return nil
@@ -102,7 +103,8 @@ func (t *jws) findSigningKey(keys []jwtkey.Key) (jwtkey.Key, bool) {
 		if t.method.Verify(t.signed, t.signature, key.Material) == nil {
 			return key, true
 		}
-		if attempts++; attempts == maxAttempts {
+		attempts++
+		if attempts == maxAttempts {
 			break
 		}
 	}

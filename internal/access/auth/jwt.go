@@ -244,7 +244,8 @@ func (j *JWT) Subscription(ctx context.Context, token string) (Subscription, err
 	if s.Info, err = c.info(); err != nil {
 		return Subscription{}, err
 	}
-	if s.Expires, err = c.expires(j.now()); err == nil {
+	s.Expires, err = c.expires(j.now())
+	if err == nil {
 		j.noteAccepted(s.User, s.IssuedAt)
 	}
 	return s, err

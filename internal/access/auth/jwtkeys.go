@@ -169,7 +169,8 @@ func (j *JWT) findKey(ctx context.Context, t *jws) (jwtkey.Key, error) {
 		if err == nil {
 			return key, nil
 		}
-		if tried = slices.Concat(tried, fetched); errors.Is(err, ErrKeySet) {
+		tried = slices.Concat(tried, fetched)
+		if errors.Is(err, ErrKeySet) {
 			unavailable = err
 		}
 	}

@@ -157,7 +157,8 @@ func (s *signers) update(current func() *jwtKeys) (withdrew bool) {
 	known, accepted := keys.local, keys.local
 	if keys.remote != nil {
 		fetched, tooOld := keys.remote.keys(keys.maxAge)
-		if known = slices.Concat(known, fetched); !tooOld {
+		known = slices.Concat(known, fetched)
+		if !tooOld {
 			accepted = known
 		}
 	}

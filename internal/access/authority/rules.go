@@ -91,7 +91,8 @@ func isAnswerOutdated(access *auth.Access, r auth.Request) bool {
 	if r.Proof != message.BackendProof || r.IsSubscribed {
 		return false
 	}
-	if r.Proof = message.IdentityProof; access.Decide(r) == auth.AskBackend {
+	r.Proof = message.IdentityProof
+	if access.Decide(r) == auth.AskBackend {
 		return false
 	}
 	r.Action = auth.Subscribe

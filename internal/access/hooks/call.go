@@ -82,7 +82,8 @@ func (q *queue) leave(from fair.Address) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.pending--
-	if q.byAddress[from]--; q.byAddress[from] == 0 {
+	q.byAddress[from]--
+	if q.byAddress[from] == 0 {
 		delete(q.byAddress, from)
 	}
 }

@@ -194,8 +194,10 @@ func (r *payloads) data() ([]byte, error) {
 
 // info returns the decoded r.B64Info if that is set, and otherwise r.Info, both as compact JSON.
 func (r *payloads) info() (info []byte, err error) {
-	if info = r.Info; r.B64Info != "" {
-		if info, err = jwtkey.DecodeBase64(r.B64Info); err != nil || !json.Valid(info) || !utf8.Valid(info) {
+	info = r.Info
+	if r.B64Info != "" {
+		info, err = jwtkey.DecodeBase64(r.B64Info)
+		if err != nil || !json.Valid(info) || !utf8.Valid(info) {
 			return nil, errors.New("its b64info is not JSON in base64")
 		}
 	}

@@ -30,7 +30,8 @@ func TestHookThatKeepsFailingIsReported(t *testing.T) {
 		t.Errorf("Err() = %v, want the hook and the status without the path", err)
 	}
 	isRepaired.Store(true)
-	if c.RPC(t.Context(), Caller{}, "bad", nil); c.Err() != nil {
+	c.RPC(t.Context(), Caller{}, "bad", nil)
+	if c.Err() != nil {
 		t.Errorf("after a valid answer, Err() = %v", c.Err())
 	}
 }

@@ -95,7 +95,8 @@ func TestHangingHookDelaysNoOtherHook(t *testing.T) {
 	t.Parallel()
 	arrived := make(chan struct{}, maxRequests)
 	c, s := newClient(t, func(w http.ResponseWriter, r *http.Request) {
-		if io.Copy(io.Discard, r.Body); r.URL.Path == "/rpc" {
+		io.Copy(io.Discard, r.Body)
+		if r.URL.Path == "/rpc" {
 			arrived <- struct{}{}
 			<-r.Context().Done()
 		}
@@ -144,7 +145,8 @@ func TestCookiesOfOtherSitesAreNotForwarded(t *testing.T) {
 		}
 	}
 	s.ChecksOrigins = true
-	if c.Use(s); forwarded("https://other.test") == "" {
+	c.Use(s)
+	if forwarded("https://other.test") == "" {
 		t.Error("the cookies of an allowed origin are not forwarded")
 	}
 }

@@ -54,7 +54,8 @@ func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (fo
 			return &Refusal{Code: 3501, Text: "bad request", Disconnect: true}
 		}
 		found, err = r.connected()
-		if found.IssuedAt = issuedAt; c.IsAppUser != nil && c.IsAppUser(found.User) {
+		found.IssuedAt = issuedAt
+		if c.IsAppUser != nil && c.IsAppUser(found.User) {
 			return errors.New("its user belongs to a Pusher app, and only that app may name the user")
 		}
 		return err

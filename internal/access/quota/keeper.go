@@ -270,7 +270,8 @@ func (k *keeper) planRound(ctx context.Context, samples []*sample) ([]*sample, S
 			}
 			lists.byGroup[group] = sync.OnceValues(func() ([]message.Consumer, error) { return k.store.Consumers(ctx, group[0], group[1]) })
 		}
-		if kept = append(kept, s); len(kept) == maxExamined {
+		kept = append(kept, s)
+		if len(kept) == maxExamined {
 			break
 		}
 	}

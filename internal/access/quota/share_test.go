@@ -183,7 +183,8 @@ func TestManyUsersAreLimitedTogetherWithBoundedMemory(t *testing.T) {
 		s.free, s.capacity, s.limits.Total = 0, 0, 100<<20
 		l := s.startNode()
 		for user := range 200_000 {
-			if l.Charge(Owner{User: strconv.Itoa(user)}, Timed(Events, "", 5000, time.Hour)); user%10_000 == 0 {
+			l.Charge(Owner{User: strconv.Itoa(user)}, Timed(Events, "", 5000, time.Hour))
+			if user%10_000 == 0 {
 				s.pass(1, l)
 			}
 		}

@@ -27,13 +27,15 @@ func (u usage) drained(now time.Duration, limits Limits) usage {
 // ErrRate or ErrBytes.
 func (u usage) add(cost int, limits Limits) (usage, error) {
 	if limits.Rate > 0 {
-		if u.messages++; u.messages > float64(limits.Rate)*burstDuration.Seconds() {
+		u.messages++
+		if u.messages > float64(limits.Rate)*burstDuration.Seconds() {
 			return u, ErrRate
 		}
 	}
 	if limits.Bytes > 0 {
 		largest := limits.MaxMessageBytes + message.MaxKeyBytes + messageOverhead
-		if u.bytes += float64(cost); u.bytes > float64(limits.Bytes)*burstDuration.Seconds()+float64(largest) {
+		u.bytes += float64(cost)
+		if u.bytes > float64(limits.Bytes)*burstDuration.Seconds()+float64(largest) {
 			return u, ErrBytes
 		}
 	}

@@ -60,7 +60,8 @@ func (w *Watch) Check(now time.Time) (all []Problem) {
 			seen = &occurrence{first: now}
 			w.occurrences[r.code] = seen
 		}
-		if seen.last = now; now.Sub(seen.first) >= r.minDuration {
+		seen.last = now
+		if now.Sub(seen.first) >= r.minDuration {
 			all = append(all, Problem{r.code, level, seen.first, text, r.advice})
 		}
 	}

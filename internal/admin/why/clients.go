@@ -253,7 +253,8 @@ type clientSearch struct {
 // after which the new connection s.r resumed. The parameter "similarity" is that client's
 // similarityScore.
 func (s *clientSearch) notePositionMatch(client, similarity int) {
-	if similarity++; similarity > s.matchSimilarity {
+	similarity++
+	if similarity > s.matchSimilarity {
 		s.positionMatch, s.matchSimilarity, s.isAmbiguous = client, similarity, false
 	} else if similarity == s.matchSimilarity && client != s.positionMatch {
 		s.isAmbiguous = true

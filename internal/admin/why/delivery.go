@@ -145,7 +145,8 @@ func (d *delivery) mayAlreadyHave(m *target) bool {
 }
 
 func (d *delivery) noteSent(r *records.Record) {
-	if d.lastSent = r; d.sent == nil {
+	d.lastSent = r
+	if d.sent == nil {
 		d.sent = r
 	}
 }
@@ -214,7 +215,8 @@ func (f *Facts) stayedAlive(r *records.Record, m *target) bool {
 	}
 	switch {
 	case r.Reason == "heartbeat_timeout":
-		if end = end.Add(-r.Silent); !r.Proxied {
+		end = end.Add(-r.Silent)
+		if !r.Proxied {
 			minAlive = inFlightTime
 		}
 	// Without a proxy, the TCP acknowledgement comes from the client's own machine and is trusted.
@@ -421,7 +423,8 @@ func (c *client) wasConnectedAt(d time.Time) bool {
 func (found *deliveries) describeRefusals(m *target, d *delivery) (how, reason, advice string) {
 	since := d.offlineSince(m)
 	n, last := d.countRefusals(found.refused, since, len(found.all) > 1)
-	if how = "it was refused"; last == nil {
+	how = "it was refused"
+	if last == nil {
 		n, last = d.countRefusals(found.refusedWithoutKey, since, true)
 		if last == nil || last.User == "" || d.client.user == "" {
 			how = "a client at its address was refused"

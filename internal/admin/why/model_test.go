@@ -215,7 +215,8 @@ func (w *model) findClientWithout(id int64) *modelClient {
 		if !c.shouldReceive(pushed) {
 			continue
 		}
-		if expected++; !c.has[id] {
+		expected++
+		if !c.has[id] {
 			lacking = c
 		}
 	}
@@ -234,7 +235,8 @@ func (c *modelClient) shouldReceive(at time.Time) bool {
 		if s.from.After(at) {
 			return wasConnected
 		}
-		if wasConnected = true; s.to.IsZero() || s.to.After(at.Add(-2*time.Minute)) {
+		wasConnected = true
+		if s.to.IsZero() || s.to.After(at.Add(-2*time.Minute)) {
 			return true
 		}
 	}
@@ -263,7 +265,8 @@ func TestDeliveredIsNeverReportedWrongly(t *testing.T) {
 				delivered++
 			}
 			if (a.Outcome == why.Delivered || a.Outcome == why.Late) && lacking != nil {
-				if wrong++; wrong > 3 {
+				wrong++
+				if wrong > 3 {
 					t.FailNow()
 				}
 				t.Errorf("seed %d, message %d of %v: %s %q, but client %d does not have it\n%s", seed, id, w.pushed, a.Outcome, a.Text, lacking.index, w)

@@ -152,7 +152,8 @@ func (f *Facts) mayWake(m *target, found *deliveries, sent []Notification) bool 
 		if len(c.positions) == 0 || c.user != "" && c.user == m.sender() {
 			continue
 		}
-		if hasPositions = true; f.isUnacknowledged(c, m) && !c.hasDismissed(m) && !woken[c.user] && (c.user != "" || len(sent) == 0) {
+		hasPositions = true
+		if f.isUnacknowledged(c, m) && !c.hasDismissed(m) && !woken[c.user] && (c.user != "" || len(sent) == 0) {
 			return true
 		}
 	}

@@ -154,7 +154,8 @@ func (f *Facts) tracePositions(d *delivery, m *target) {
 		}
 	}
 	if d.proof != nil && d.received == nil && d.sent != nil {
-		if d.received = d.lastSent; d.lastSent.Began.After(d.proof.Time) {
+		d.received = d.lastSent
+		if d.lastSent.Began.After(d.proof.Time) {
 			d.received = d.sent
 		}
 		d.receivedAt = maxTime(d.received.Began, m.pushed)

@@ -245,7 +245,8 @@ func TestExplain(t *testing.T) {
 		"many clients at the same position, and a program hung": {func(f *why.Facts) {
 			for i := range 3 {
 				f.Records = append(f.Records, newRecord(-time.Hour+time.Duration(i), func(r *records.Record) {
-					if r.After, r.Sent = m0, m1; i == 1 {
+					r.After, r.Sent = m0, m1
+					if i == 1 {
 						r.Unacknowledged = 100
 					}
 				}))

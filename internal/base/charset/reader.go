@@ -37,10 +37,12 @@ func (r *reader) Read(p []byte) (int, error) {
 			continue
 		}
 		n, err := r.in.Read(p)
-		if r.hasPendingCtrlZ = endsWithCtrlZ(p[:n]); !r.hasPendingCtrlZ {
+		r.hasPendingCtrlZ = endsWithCtrlZ(p[:n])
+		if !r.hasPendingCtrlZ {
 			return n, err
 		}
-		if r.err = err; n > 1 {
+		r.err = err
+		if n > 1 {
 			return n - 1, nil
 		}
 	}

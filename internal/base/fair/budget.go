@@ -81,7 +81,8 @@ func (r *Budget) Release(from Address, size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.used -= size
-	if r.byAddress[from] -= size; r.byAddress[from] == 0 {
+	r.byAddress[from] -= size
+	if r.byAddress[from] == 0 {
 		delete(r.byAddress, from)
 	}
 	r.grant()

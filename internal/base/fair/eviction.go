@@ -97,12 +97,14 @@ func (c *EvictionSet[T]) Remove(p *Entry[T]) bool {
 	}
 	p.owner, p.prev, p.next = nil, nil, nil
 	c.size--
-	if m.count--; m.count > 0 {
+	m.count--
+	if m.count > 0 {
 		heap.Fix(&c.order, m.index)
 		return true
 	}
 	heap.Remove(&c.order, m.index)
-	if delete(c.byAddress, m.from); c.size == 0 {
+	delete(c.byAddress, m.from)
+	if c.size == 0 {
 		c.byAddress, c.order = nil, nil // Drop the map, because Go maps never shrink.
 	}
 	return true

@@ -77,7 +77,8 @@ func (q *Queue[T]) Keep(accept func(item T) bool) {
 	q.turns = slices.DeleteFunc(q.turns, func(from Address) bool {
 		items := slices.DeleteFunc(q.waiting[from], func(item T) bool { return !accept(item) })
 		q.waiting[from] = items
-		if q.size += len(items); len(items) == 0 {
+		q.size += len(items)
+		if len(items) == 0 {
 			delete(q.waiting, from)
 		}
 		return len(items) == 0
@@ -94,7 +95,8 @@ func (q *Queue[T]) takeTurn(i int, from Address, items []T) {
 	items[0] = none // the backing array may live long, so drop the reference
 	copy(q.turns[1:i+1], q.turns[:i])
 	q.turns = q.turns[1:]
-	if q.size--; q.size == 0 {
+	q.size--
+	if q.size == 0 {
 		q.waiting, q.turns = nil, nil // Drop the map, because Go maps never shrink.
 		return
 	}

@@ -30,7 +30,8 @@ func Start(paths ...string) Watch {
 func (w *Watch) Poll() bool {
 	now := stat(w.paths)
 	isStable := slices.EqualFunc(now, w.seen, isSame)
-	if w.seen = now; !isStable || slices.EqualFunc(now, w.reported, isSame) {
+	w.seen = now
+	if !isStable || slices.EqualFunc(now, w.reported, isSame) {
 		return false
 	}
 	w.reported = now

@@ -41,7 +41,8 @@ func serveLikeApple(t *testing.T, conn io.ReadWriter) {
 		}
 		switch f := frame.(type) {
 		case *http2.HeadersFrame:
-			if open++; open > limit {
+			open++
+			if open > limit {
 				t.Errorf("%d streams are open after %d answers, but the limit is %d", open, answered, limit)
 			}
 		case *http2.DataFrame:
@@ -52,7 +53,8 @@ func serveLikeApple(t *testing.T, conn io.ReadWriter) {
 		if len(complete) < limit {
 			continue
 		}
-		switch answered += len(complete); answered {
+		answered += len(complete)
+		switch answered {
 		case 1:
 			setLimit(4)
 		case 21:

@@ -13,7 +13,8 @@ import (
 // Backoff returns the pause before a retry. The parameter "retries" counts the earlier retries in a
 // row. The pause is first if there were none, and doubles with each retry until it reaches limit.
 func Backoff(first, limit time.Duration, retries int) time.Duration {
-	if retries = max(retries, 0); first > limit>>retries {
+	retries = max(retries, 0)
+	if first > limit>>retries {
 		return limit
 	}
 	return first << retries

@@ -45,7 +45,8 @@ func TestThrottleAllowsOneActionPerInterval(t *testing.T) {
 					}
 				})
 			}
-			if callers.Wait(); allowed.Load() != want {
+			callers.Wait()
+			if allowed.Load() != want {
 				t.Errorf("second %d: %d actions were allowed, want %d", second, allowed.Load(), want)
 			}
 			<-time.After(time.Second)

@@ -20,7 +20,8 @@ func TestEachRunsUpToTheLimit(t *testing.T) {
 				return nil
 			})
 		}()
-		if synctest.Wait(); started.Load() != 4 {
+		synctest.Wait()
+		if started.Load() != 4 {
 			t.Errorf("%d calls are in progress, want 4", started.Load())
 		}
 		close(gate)

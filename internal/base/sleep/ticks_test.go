@@ -31,7 +31,8 @@ func TestTicksEndWithTheContextOrTheLoop(t *testing.T) {
 			}
 			var got []float64
 			for now := range ticks(ctx, 2*time.Second) {
-				if got = append(got, now.Sub(start).Seconds()); len(got) == c.most {
+				got = append(got, now.Sub(start).Seconds())
+				if len(got) == c.most {
 					break
 				}
 			}

@@ -54,7 +54,8 @@ func (r *Registry) servingProcesses(leases []store.Lease) (serving []process) {
 			r.cfg.Log.Debug("an invalid lease in the store is ignored", "id", l.ID, "error", err)
 			continue
 		}
-		if p.Self = l.ID == r.id; indexOf(serving, p.Name) < 0 {
+		p.Self = l.ID == r.id
+		if indexOf(serving, p.Name) < 0 {
 			serving = append(serving, p)
 		}
 	}

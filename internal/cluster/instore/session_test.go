@@ -70,7 +70,8 @@ func TestJoinCancelledDuringReadBeginsNoLease(t *testing.T) {
 		n.locked(func() { n.readDelay = 50 * time.Millisecond })
 		advance(110 * time.Millisecond)
 		n.locked(func() {
-			if n.readDelay = 0; len(s.list.Leases) > 0 {
+			n.readDelay = 0
+			if len(s.list.Leases) > 0 {
 				t.Errorf("after the cancelled Join, the store has the leases %v, want none", s.list.Leases)
 			}
 		})

@@ -43,7 +43,8 @@ func (g *followerSet) find(link int) int {
 func (g *followerSet) remove(i int) {
 	last := len(g.members) - 1
 	g.members[i] = g.members[last]
-	if g.members = g.members[:last]; last == 0 {
+	g.members = g.members[:last]
+	if last == 0 {
 		g.members = nil
 	}
 }
@@ -124,7 +125,8 @@ const maxBuffered = 4096
 // be sent after the confirmation. If the buffer becomes too large, it discards all messages and
 // sets w.lost.
 func (w *setWork) buffer(m *message.Message, maxBytes int) {
-	if w.bytes += m.Size(); len(w.buffered) == maxBuffered || w.bytes > maxBytes/4 {
+	w.bytes += m.Size()
+	if len(w.buffered) == maxBuffered || w.bytes > maxBytes/4 {
 		w.lost, w.buffered = true, nil
 	}
 	if !w.lost {

@@ -176,7 +176,8 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 	f := followTarget{g.name, g.pattern}
 	s.mu.Lock()
 	closed, isMember := o.link.closed, g.find(o.link.index) >= 0
-	if g.work.startBuffering(o.link); len(g.members) == 0 {
+	g.work.startBuffering(o.link)
+	if len(g.members) == 0 {
 		// While no link is in the follower set, the sink is not subscribed to the key's channel.
 		// The hub may thus have deleted the channel and created a new one, so g.channel may be
 		// stale.

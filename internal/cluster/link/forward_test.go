@@ -118,7 +118,8 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 			p.Expire = time.Hour
 		}
 		to.Publish([]message.Push{p}, func(r []message.Receipt) {
-			if ids[i] = r[0].ID; r[0].Err != nil {
+			ids[i] = r[0].ID
+			if r[0].Err != nil {
 				t.Errorf("call %d: %v", i, r[0].Err)
 			}
 			wg.Done()

@@ -19,7 +19,8 @@ func (a *acceptedConn) handlePush(args [][]byte) error {
 	p.Priority, a.nextPriority = a.nextPriority, message.Normal
 	if more || a.call != nil {
 		a.call = append(a.call, p)
-		if a.callBytes += p.Size() + pushOverheadBytes; a.callBytes > 2*a.links.cfg.MaxQueueBytes {
+		a.callBytes += p.Size() + pushOverheadBytes
+		if a.callBytes > 2*a.links.cfg.MaxQueueBytes {
 			return malformedError("a call of %d bytes", a.callBytes)
 		}
 		if more {
@@ -124,7 +125,8 @@ func parsePush(args [][]byte) (p message.Push, more, ok bool) {
 			p.IdemKey = append([]byte(nil), word...)
 			continue
 		}
-		if v[i], ok = parseNumber(word); !ok {
+		v[i], ok = parseNumber(word)
+		if !ok {
 			return p, false, false
 		}
 	}

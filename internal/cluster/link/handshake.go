@@ -312,7 +312,8 @@ func (in *input) expectFrame(word string, n int) ([][]byte, error) {
 		}
 		in.growBuffer()
 		read, err := in.conn.Read(in.buf[in.end:])
-		if in.end += read; read == 0 && err != nil {
+		in.end += read
+		if read == 0 && err != nil {
 			return nil, fmt.Errorf("%w: %w", errHandshake, stableError(err))
 		}
 	}

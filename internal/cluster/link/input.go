@@ -55,7 +55,8 @@ func (in *input) next() ([][]byte, error) {
 		return nil, malformedError("%v", err)
 	}
 	in.args = args
-	if in.start += n; n == 0 {
+	in.start += n
+	if n == 0 {
 		return nil, nil
 	}
 	return args, nil
@@ -75,7 +76,8 @@ func (in *input) fill() error {
 		in.conn.SetReadDeadline(in.deadline)
 	}
 	n, err := in.conn.Read(in.buf[in.end:])
-	if in.end += n; n > 0 {
+	in.end += n
+	if n > 0 {
 		in.timeouts = 0
 		return nil
 	}
@@ -88,7 +90,8 @@ func (in *input) fill() error {
 	if !errors.Is(err, os.ErrDeadlineExceeded) {
 		return err
 	}
-	if in.timeouts++; in.timeouts >= maxMissedBeats*checksPerBeat {
+	in.timeouts++
+	if in.timeouts >= maxMissedBeats*checksPerBeat {
 		return fmt.Errorf("%w: nothing came for %v", errSilent, maxMissedBeats*in.beat)
 	}
 	return nil

@@ -49,7 +49,8 @@ func (j *jobQueue) take() uint32 {
 		j.notEmpty.Wait()
 	}
 	ref := j.queue[0]
-	if j.queue = j.queue[1:]; len(j.queue) == 0 {
+	j.queue = j.queue[1:]
+	if len(j.queue) == 0 {
 		j.queue = nil
 	}
 	if len(j.queue) == maxJobs {

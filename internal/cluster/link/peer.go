@@ -146,7 +146,8 @@ func (l *Link) currentAddrs() ([]string, bool) {
 func (l *Link) setHello(h Hello) (hasJoined bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.hello, l.liveness.isRefused = &h, false; h.Joined {
+	l.hello, l.liveness.isRefused = &h, false
+	if h.Joined {
 		l.liveness.owner = h.Instance
 	}
 	return h.Joined || h.Instance == l.liveness.owner
@@ -177,7 +178,8 @@ func (l *Link) run(ctx context.Context) {
 			l.recordDialError(ctx, err)
 		}
 		pause := pace.Jitter(pace.Backoff(minRedialDelay, maxRedialDelay, retries))
-		if retries++; counter.wait(ctx, pause) {
+		retries++
+		if counter.wait(ctx, pause) {
 			retries = 0
 		}
 	}
@@ -264,7 +266,8 @@ func (l *Link) dialAll(ctx context.Context, addrs []string) dialResult {
 	err := errors.New("no address is known")
 	for _, addr := range addrs {
 		r := l.dial(ctx, addr)
-		if l.recordDial(addr, sockerr.Is(r.err, syscall.ECONNREFUSED)); r.err == nil {
+		l.recordDial(addr, sockerr.Is(r.err, syscall.ECONNREFUSED))
+		if r.err == nil {
 			return r
 		}
 		err = fmt.Errorf("%s: %w", addr, r.err)
@@ -276,7 +279,8 @@ func (l *Link) dialAll(ctx context.Context, addrs []string) dialResult {
 // the second secret, which exists while the cluster's secret is being changed.
 func (l *Link) dial(ctx context.Context, addr string) (r dialResult) {
 	for _, secret := range l.links.secrets.candidates(l.name) {
-		if r = l.dialWith(ctx, addr, secret); !errors.Is(r.err, errSecret) {
+		r = l.dialWith(ctx, addr, secret)
+		if !errors.Is(r.err, errSecret) {
 			break
 		}
 	}
@@ -362,7 +366,8 @@ func (l *Link) serve(ctx context.Context, d *dialledConn, h wireHello) (misses i
 	}
 	ls.cfg.Handler.Up(l, h.Hello)
 	err := d.run(ctx, d.readLoop)
-	if l.peerLeft = d.peerLeft; l.peerLeft && !errors.Is(err, ErrStopped) {
+	l.peerLeft = d.peerLeft
+	if l.peerLeft && !errors.Is(err, ErrStopped) {
 		err = ErrLeft
 	}
 	l.recordBreak(d.addr, err)

@@ -292,7 +292,8 @@ const maxAnswerBytes = 256 << 10
 // countFitting returns how many of values fit into one answer frame. The first value always fits.
 func countFitting(values []string) (n int) {
 	for bytes := 0; n < min(len(values), maxBatch); n++ {
-		if bytes += len(values[n]); bytes > maxAnswerBytes && n > 0 {
+		bytes += len(values[n])
+		if bytes > maxAnswerBytes && n > 0 {
 			break
 		}
 	}

@@ -62,7 +62,8 @@ func (ls *Links) ProbeSelf(ctx context.Context, addr string) (isSelf bool, err e
 // connection after the handshake.
 func (ls *Links) probe(ctx context.Context, addr, name string) (h wireHello, err error) {
 	for _, secret := range ls.secrets.candidates(name) {
-		if h, err = ls.probeWith(ctx, addr, name, secret); !errors.Is(err, errSecret) {
+		h, err = ls.probeWith(ctx, addr, name, secret)
+		if !errors.Is(err, errSecret) {
 			break
 		}
 	}

@@ -22,7 +22,8 @@ func newTestReporter(t *testing.T) *testReporter {
 	v := &testReporter{t: t, start: time.Unix(1_000_000, 0), lastReport: "nothing"}
 	v.GracePeriod = 10 * time.Second
 	v.OnChange = func(nodes []cluster.Node) {
-		if v.lastReport = formatNodes(nodes); v.lastReport == "" {
+		v.lastReport = formatNodes(nodes)
+		if v.lastReport == "" {
 			v.lastReport = "no nodes"
 		}
 	}

@@ -59,7 +59,8 @@ func (l *Lease) read(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	l.readAt = time.Now()
-	if l.readErr = l.readRecords(ctx); l.readErr != nil {
+	l.readErr = l.readRecords(ctx)
+	if l.readErr != nil {
 		l.failedAt = time.Now()
 	}
 	return l.readErr

@@ -20,7 +20,8 @@ func (p *periods) add(t time.Time) {
 		(*p)[len(*p)-1].to = t
 		return
 	}
-	if *p = append(*p, period{t, t}); len(*p) > maxPeriods {
+	*p = append(*p, period{t, t})
+	if len(*p) > maxPeriods {
 		*p = (*p)[1:]
 	}
 }

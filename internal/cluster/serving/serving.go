@@ -144,7 +144,8 @@ func (l *Lease) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { l.extendDuringOutages(ctx) })
 	for pause := l.interval; sleep.For(ctx, pause) == nil; {
-		if pause = l.interval; l.renew(ctx) != nil {
+		pause = l.interval
+		if l.renew(ctx) != nil {
 			pause = retryDelay
 		}
 	}
@@ -183,7 +184,8 @@ func (l *Lease) handleEnd(ctx context.Context) {
 
 // write writes the record, and extends the lease or begins a new one.
 func (l *Lease) write(ctx context.Context) error {
-	if l.handleEnd(ctx); l.hasEnded {
+	l.handleEnd(ctx)
+	if l.hasEnded {
 		if err := l.endRecord(ctx); err != nil || l.isSuspended.Load() {
 			return err
 		}

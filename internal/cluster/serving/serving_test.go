@@ -109,7 +109,8 @@ func (p *process) kill() {
 func (p *process) useStore(ctx context.Context, f func()) (err error) {
 	hangs := false
 	p.w.change(func() {
-		if err, hangs = p.storeErr, p.hangs; err == nil {
+		err, hangs = p.storeErr, p.hangs
+		if err == nil {
 			f()
 		}
 	})
@@ -173,11 +174,13 @@ func TestProcessWithoutStoreStopsAndCatchesUp(t *testing.T) {
 			t.Fatalf("c says %v, its list is complete: %v, and a lists c: %v", c.Err(), isComplete, a.lists(c))
 		}
 		w.change(func() { c.storeErr = nil })
-		if time.Sleep(timeout); c.IsHeld() {
+		time.Sleep(timeout)
+		if c.IsHeld() {
 			t.Error("c serves although it has not caught up")
 		}
 		w.change(func() { c.catchErr = nil })
-		if time.Sleep(time.Second); !c.IsHeld() || c.IsHeldSince(before) || !a.lists(c) {
+		time.Sleep(time.Second)
+		if !c.IsHeld() || c.IsHeldSince(before) || !a.lists(c) {
 			t.Errorf("c says %v, held without a break: %v, and a lists c: %v", c.Err(), c.IsHeldSince(before), a.lists(c))
 		}
 		w.expectUndisturbed(a, b)
@@ -229,10 +232,12 @@ func TestOutageForAllEndsNoLease(t *testing.T) {
 
 func TestEndedProcessesAreNotListed(t *testing.T) {
 	inWorld(t, func(w *world, a, b, c *process) {
-		if b.stop(); a.lists(b) {
+		b.stop()
+		if a.lists(b) {
 			t.Error("a process that has stopped is listed")
 		}
-		if c.kill(); !a.lists(c) {
+		c.kill()
+		if !a.lists(c) {
 			t.Error("a process that has just gone silent is not listed")
 		}
 		d := w.start("d", "c")
@@ -240,7 +245,8 @@ func TestEndedProcessesAreNotListed(t *testing.T) {
 			t.Errorf("after d has taken the place of c, a lists c: %v, and d: %v", a.lists(c), a.lists(d))
 		}
 		d.SetSuspended(true)
-		if time.Sleep(time.Second); d.IsHeld() || a.lists(d) {
+		time.Sleep(time.Second)
+		if d.IsHeld() || a.lists(d) {
 			t.Errorf("the suspended d serves: %v, and is listed: %v", d.IsHeld(), a.lists(d))
 		}
 	})
@@ -276,15 +282,18 @@ func TestMinorityWaitsForUnreachableMajority(t *testing.T) {
 	inWorld(t, func(w *world, a, b, c *process) {
 		w.change(func() { a.storeErr, b.storeErr, c.side = errCut, errCut, 1 })
 		time.Sleep(5 * time.Minute)
-		if w.expectUndisturbed(a, b, c); !c.lists(a) || !c.lists(b) {
+		w.expectUndisturbed(a, b, c)
+		if !c.lists(a) || !c.lists(b) {
 			t.Error("c does not list the processes that still serve")
 		}
-		if time.Sleep(time.Hour); c.lists(a) {
+		time.Sleep(time.Hour)
+		if c.lists(a) {
 			t.Error("c waits for ever")
 		}
 		w.change(func() { a.storeErr, b.storeErr = nil, nil })
 		since := time.Now()
-		if time.Sleep(timeout); !a.IsHeld() || a.IsHeldSince(since) {
+		time.Sleep(timeout)
+		if !a.IsHeld() || a.IsHeldSince(since) {
 			t.Errorf("a says %v, and has kept its dropped lease: %v", a.Err(), a.IsHeldSince(since))
 		}
 	})
@@ -293,7 +302,8 @@ func TestMinorityWaitsForUnreachableMajority(t *testing.T) {
 func TestProcessBehindRejectingFirewallLosesItsLease(t *testing.T) {
 	inWorld(t, func(w *world, a, b, c *process) {
 		w.change(func() { c.storeErr, c.side, c.rejects = syscall.ECONNREFUSED, 1, true })
-		if time.Sleep(2 * timeout); c.IsHeld() || a.lists(c) {
+		time.Sleep(2 * timeout)
+		if c.IsHeld() || a.lists(c) {
 			t.Errorf("c serves: %v, and a lists it: %v", c.IsHeld(), a.lists(c))
 		}
 		w.expectUndisturbed(a, b)
@@ -304,7 +314,8 @@ func TestMajorityBehindRejectingFirewallStaysListed(t *testing.T) {
 	inWorld(t, func(w *world, a, b, c *process) {
 		w.change(func() { a.storeErr, b.storeErr, c.side, c.rejects = errCut, errCut, 1, true })
 		time.Sleep(time.Minute)
-		if w.expectUndisturbed(a, b, c); !c.lists(a) || !c.lists(b) {
+		w.expectUndisturbed(a, b, c)
+		if !c.lists(a) || !c.lists(b) {
 			t.Error("c does not list the processes that still serve")
 		}
 	})
@@ -421,7 +432,8 @@ func TestNewProcessEndsLeaseOfSilentOne(t *testing.T) {
 		time.Sleep(time.Minute)
 		w.expectUndisturbed(a)
 		d := w.start("d", "d")
-		if time.Sleep(2 * timeout); a.IsHeld() || d.lists(a) {
+		time.Sleep(2 * timeout)
+		if a.IsHeld() || d.lists(a) {
 			t.Errorf("a serves: %v, and d lists it: %v", a.IsHeld(), d.lists(a))
 		}
 	})
@@ -437,7 +449,8 @@ func TestServingProcessesAreAlwaysListed(t *testing.T) {
 			victim, fault := all[random.IntN(len(all))], random.IntN(4)
 			w.change(func() {
 				victim.rejects = random.IntN(2) == 0
-				switch victim.side = fault % 2; fault {
+				victim.side = fault % 2
+				switch fault {
 				case 0, 1:
 					victim.storeErr = errCut
 				case 2:
@@ -450,7 +463,8 @@ func TestServingProcessesAreAlwaysListed(t *testing.T) {
 					if p == victim || p.storeErr != nil || p.lists(victim) {
 						continue
 					}
-					if dropped++; victim.IsHeld() {
+					dropped++
+					if victim.IsHeld() {
 						w.t.Fatalf("%s does not list %s, which serves", p.name, victim.name)
 					}
 				}

@@ -109,7 +109,8 @@ func (r *Registry) ListedAddrs() []string { return r.listed[r.self.Name].Admin }
 // The result is the error that was passed to the previous call.
 func (r *Registry) SetNameConflict(err error) (previous error) {
 	r.update(func() {
-		if previous, r.nameConflict = r.nameConflict, err; previous == nil {
+		previous, r.nameConflict = r.nameConflict, err
+		if previous == nil {
 			r.nameHolder = r.listed[r.self.Name]
 		}
 	})

@@ -122,7 +122,8 @@ func (s *session) recordEvent(e zk.Event) {
 	case e.State == zk.StateHasSession:
 		s.refused, s.reconnected = 0, true
 	case e.State == zk.StateConnected:
-		if s.refused++; s.refused == 1 {
+		s.refused++
+		if s.refused == 1 {
 			s.firstRefusal = time.Now()
 		}
 	}

@@ -105,7 +105,8 @@ func (s *session) read(d *dir, name string) (entry, bool, error) {
 	} else {
 		c.process, err = registry.Decode(path.Base(d.path), data)
 	}
-	if c.invalid = err != nil || c.owner == 0; c.invalid {
+	c.invalid = err != nil || c.owner == 0
+	if c.invalid {
 		s.r.cfg.Log.Debug("child in ZooKeeper is passed over", "path", path.Join(d.path, name), "ephemeral", c.owner != 0, "error", err)
 	}
 	d.data[name] = c

@@ -39,7 +39,8 @@ func (cs *Set) LinkTLS(cfg *config.Config) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cs.Add(cert); cert != nil {
+	cs.Add(cert)
+	if cert != nil {
 		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert.current.Load().pair, nil }
 	}
 	return t, nil

@@ -21,7 +21,8 @@ type watchedItems struct {
 }
 
 func (w *watchedItems) GetItems(ctx context.Context, set string, names []string) ([]*store.Item, error) {
-	if w.reads.Add(1); w.err != nil {
+	w.reads.Add(1)
+	if w.err != nil {
 		return nil, w.err
 	}
 	return w.Items.GetItems(ctx, set, names)
@@ -68,7 +69,8 @@ func TestFailingStoreCausesNoOrder(t *testing.T) {
 		items := newItems(t)
 		items.err = store.ErrUnavailable
 		m := open(t, items)
-		if runFor(t, time.Minute, m); !m.record.Checked.IsZero() || !errors.Is(m.Err(), items.err) {
+		runFor(t, time.Minute, m)
+		if !m.record.Checked.IsZero() || !errors.Is(m.Err(), items.err) {
 			t.Errorf("the record is %+v and the error is %v, want no attempt and the store's error", m.record, m.Err())
 		}
 	})

@@ -46,7 +46,8 @@ func (m *Manager) syncRecord(ctx context.Context) error {
 		return err
 	case found[0] != nil && found[0].Version >= m.record.Version:
 		stored := record{Version: found[0].Version}
-		if err = json.Unmarshal(found[0].Value, &stored); err == nil {
+		err = json.Unmarshal(found[0].Value, &stored)
+		if err == nil {
 			m.use(stored)
 		}
 		return err

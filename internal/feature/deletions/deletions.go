@@ -87,7 +87,8 @@ func (s *Service) Run(ctx context.Context) {
 func (s *Service) sendToClients(ctx context.Context, batch []message.Deletion) {
 	for _, d := range batch {
 		sent, err := s.notify(ctx, d)
-		if s.sent.Add(int64(sent)); err != nil {
+		s.sent.Add(int64(sent))
+		if err != nil {
 			return
 		}
 	}

@@ -122,7 +122,8 @@ func (s *Service) create(ctx context.Context, user string) (j, replaced *job, er
 		return nil, nil, err
 	}
 	j = &job{user: user, Began: s.cfg.Now().UnixMicro()}
-	if replaced = found[0]; replaced != nil {
+	replaced = found[0]
+	if replaced != nil {
 		j.Began = max(j.Began, replaced.Began+1) // Another node's clock may be ahead.
 		j.Due = replaced.Due
 	}

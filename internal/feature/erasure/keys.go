@@ -56,7 +56,8 @@ func (s *Service) walkKeys(ctx context.Context, j *job) error {
 		if err := s.forgetKeys(ctx, j, keys); err != nil {
 			return err
 		}
-		if j.After = next; next == "" {
+		j.After = next
+		if next == "" {
 			return nil
 		}
 		if time.Now().After(j.pauseAt) {
@@ -92,7 +93,8 @@ func (s *Service) forgetKeys(ctx context.Context, j *job, keys []string) error {
 	if _, isMissing := errors.AsType[message.MissingNodes](err); !isMissing {
 		return err
 	}
-	if j.AwaitsIndex = true; isFirstWalk {
+	j.AwaitsIndex = true
+	if isFirstWalk {
 		return nil
 	}
 	return delayError(err.Error())

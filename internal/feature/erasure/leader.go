@@ -96,7 +96,8 @@ func (s *Service) advanceCutoff(ctx context.Context, j *job) error {
 	if err != nil {
 		return err
 	}
-	if j.IsHandedOver = isAnswered || j.hasReturned; !j.IsHandedOver {
+	j.IsHandedOver = isAnswered || j.hasReturned
+	if !j.IsHandedOver {
 		j.Cutoff = now
 	}
 	return nil

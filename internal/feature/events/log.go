@@ -108,7 +108,8 @@ func (l *Log) appendHere(ctx context.Context, batch []encoded) (none struct{}, e
 	}
 	var span Span
 	for _, r := range l.hub.Publish(ctx, pushes) {
-		if err = cmp.Or(err, r.Err); r.Err == nil && !r.Duplicate {
+		err = cmp.Or(err, r.Err)
+		if r.Err == nil && !r.Duplicate {
 			span = Span{cmp.Or(span.First, r.ID), span.Count + 1}
 		}
 	}

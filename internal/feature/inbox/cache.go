@@ -101,7 +101,8 @@ func (c *cache) isWorthKeeping(o *outline) bool {
 func (c *cache) enter(key string) (k *cachedKey, earlierReads int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k = c.keys[key]; k == nil {
+	k = c.keys[key]
+	if k == nil {
 		// The key may share its memory with a whole request.
 		k = &cachedKey{key: strings.Clone(key), turn: make(chan struct{}, 1)}
 		c.keys[k.key] = k
@@ -116,7 +117,8 @@ func (c *cache) enter(key string) (k *cachedKey, earlierReads int64) {
 func (c *cache) leave(k *cachedKey) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k.requests--; k.requests > 0 {
+	k.requests--
+	if k.requests > 0 {
 		return
 	}
 	if !c.isWorthKeeping(&k.outline) {

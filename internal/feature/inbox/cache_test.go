@@ -97,7 +97,8 @@ func TestCacheDropsTheLeastRecentlyUsedAndIdleOutlines(t *testing.T) {
 			t.Errorf("the cache has %d bytes, want at most %d", size, maxCacheBytes)
 		}
 		time.Sleep(maxIdleTime)
-		if c.sweep(); len(c.keys) != 0 || c.bytes != 0 {
+		c.sweep()
+		if len(c.keys) != 0 || c.bytes != 0 {
 			t.Errorf("the idle cache has %d keys and %d bytes, want none", len(c.keys), c.bytes)
 		}
 	})

@@ -73,7 +73,8 @@ func (s *Service) Count(ctx context.Context, keys []string, holderOf HolderFunc)
 		count := &counts[i]
 		count.Key = keys[i]
 		g, holder, err := holderOf(count.Key)
-		if count.Error = describeRefusal(err); count.Error != nil {
+		count.Error = describeRefusal(err)
+		if count.Error != nil {
 			return nil
 		} else if err != nil {
 			return err

@@ -136,7 +136,8 @@ func (f *fixture) expectList(key, want string) {
 		for _, r := range receipts {
 			got = append(got, fmt.Sprintf("%s/%s=%d+%d", r.User, r.Device, r.Acknowledged, r.Unread))
 		}
-		if q.After = next; q.After == "" {
+		q.After = next
+		if q.After == "" {
 			break
 		}
 	}

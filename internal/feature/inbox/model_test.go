@@ -101,7 +101,8 @@ func (m *model) run(steps int) {
 		actions = append(actions, slices.Repeat([]func(){w.do}, w.weight)...)
 	}
 	for m.step = range steps {
-		if m.store.clock.Add(int64(time.Millisecond)); len(m.items) == 0 {
+		m.store.clock.Add(int64(time.Millisecond))
+		if len(m.items) == 0 {
 			m.push()
 		}
 		pick(m, actions...)()
@@ -332,7 +333,8 @@ func (m *model) remove() {
 			removed = []int{0, 1, 2}
 		},
 	)
-	if remove(); len(m.store.late) > 0 {
+	remove()
+	if len(m.store.late) > 0 {
 		m.deliverLateWrites()
 		remove()
 	}
@@ -358,7 +360,8 @@ func (m *model) check(user int) {
 		f := it.flags[user]
 		m.expect("the flags on a device", it.onDevice[user], f)
 		if f == (Flags{}) {
-			if want.Unread++; it.FirstID() > max(u.marker, u.seen) {
+			want.Unread++
+			if it.FirstID() > max(u.marker, u.seen) {
 				want.Unseen++
 			}
 		}
@@ -400,7 +403,8 @@ func (m *model) checkPages(user int, q Query, state State, want []*modelItem) {
 			}
 			want = want[1:]
 		}
-		if m.expect("a next page", page.Next != "", len(want) > 0); page.Next == "" {
+		m.expect("a next page", page.Next != "", len(want) > 0)
+		if page.Next == "" {
 			return
 		}
 		q.Before = new(ID)

@@ -82,7 +82,8 @@ func (m *markers) takeBatch(marker *message.ReadMarker) (array string, count int
 	batch := []byte{'['}
 	for count = 1; ; count++ {
 		text, _ := json.Marshal(marker) // Strings and numbers can always be encoded.
-		if batch = append(batch, text...); len(batch) > maxMarkersBytes || len(m.queue) == 0 {
+		batch = append(batch, text...)
+		if len(batch) > maxMarkersBytes || len(m.queue) == 0 {
 			return string(append(batch, ']')), count
 		}
 		batch, marker = append(batch, ','), <-m.queue

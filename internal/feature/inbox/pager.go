@@ -69,7 +69,8 @@ func (p *pager) need() need {
 
 // read returns the page without its counts. Afterwards, p.outline agrees with the page.
 func (p *pager) read(ctx context.Context) (page Page, err error) {
-	if p.outline, err = p.service.outlineOf(ctx, p.key, p.need()); err != nil || p.limit == 0 {
+	p.outline, err = p.service.outlineOf(ctx, p.key, p.need())
+	if err != nil || p.limit == 0 {
 		return page, err
 	}
 	for range maxPageAttempts {

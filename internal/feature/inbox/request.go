@@ -107,7 +107,8 @@ func (c *Change) Check() error {
 // flag returns the mark that c.Mark stands for, or zeros.
 func (c *Change) flag() (kind positions.MarkKind, value int64) {
 	name, isNegated := strings.CutPrefix(c.Mark, "un")
-	if kind = map[string]positions.MarkKind{"read": positions.ReadMark, "archived": positions.ArchivedMark}[name]; kind == 0 || isNegated {
+	kind = map[string]positions.MarkKind{"read": positions.ReadMark, "archived": positions.ArchivedMark}[name]
+	if kind == 0 || isNegated {
 		return kind, 0
 	}
 	return kind, 1

@@ -15,7 +15,8 @@ func (h publicHandlers) serveCounts(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return h.service.answerCounts(r, func(key string) (g grant.Grant, holder message.Holder, err error) {
-		if g, err = h.authorize(r, key); err == nil {
+		g, err = h.authorize(r, key)
+		if err == nil {
 			holder, err = h.service.cfg.Positions.HolderOf("", g.Pass(), "")
 		}
 		return g, holder, err

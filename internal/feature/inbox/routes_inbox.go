@@ -58,19 +58,22 @@ func parseInboxQuery(params url.Values) (Query, error) {
 	q := Query{View: params.Get("view")}
 	if params.Has("limit") {
 		limit, err := strconv.Atoi(params.Get("limit"))
-		if q.Limit = &limit; err != nil {
+		q.Limit = &limit
+		if err != nil {
 			return q, errInboxLimit
 		}
 	}
 	if params.Has("before") {
 		id, err := message.ParseWholeID(params.Get("before"))
-		if q.Before = new(ID(id)); err != nil {
+		q.Before = new(ID(id))
+		if err != nil {
 			return q, err
 		}
 	}
 	for _, text := range params["id"] {
 		id, err := message.ParseWholeID(text)
-		if q.IDs = append(q.IDs, ID(id)); err != nil {
+		q.IDs = append(q.IDs, ID(id))
+		if err != nil {
 			return q, err
 		}
 	}

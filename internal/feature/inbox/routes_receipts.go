@@ -172,7 +172,8 @@ func (s *Service) serveList(r *http.Request) (any, error) {
 	}
 	q := positions.Query{Key: r.PathValue("key"), User: params.Get("user"), After: string(after), Limit: defaultPageSize}
 	if params.Has("limit") {
-		if q.Limit, _ = strconv.Atoi(params.Get("limit")); q.Limit < 1 || q.Limit > positions.MaxPageSize {
+		q.Limit, _ = strconv.Atoi(params.Get("limit"))
+		if q.Limit < 1 || q.Limit > positions.MaxPageSize {
 			return nil, web.BadParameter("limit is a number from 1 to %d", positions.MaxPageSize)
 		}
 	}

@@ -35,7 +35,8 @@ type source struct {
 
 func newSource(cfg *Config) *source {
 	s := &source{store: cfg.Store, messages: cfg.Messages, ranges: make(chan struct{}, maxRanges)}
-	if s.shared, _ = cfg.Store.(store.Shared); s.shared != nil {
+	s.shared, _ = cfg.Store.(store.Shared)
+	if s.shared != nil {
 		s.heads.Call, s.heads.Timeout, s.heads.MaxCalls = s.shared.ReadHeads, cfg.StoreTimeout, maxSharedCalls
 		s.gets.Call, s.gets.Timeout, s.gets.MaxCalls = s.getDistinct, cfg.StoreTimeout, maxSharedCalls
 	}
@@ -47,8 +48,11 @@ func newSource(cfg *Config) *source {
 func (s *source) readHeads(ctx context.Context, q store.HeadQuery) (page store.HeadPage, err error) {
 	if s.shared == nil {
 		page.Info, err = s.store.Info(ctx, q.Key)
-	} else if page, err = s.heads.Do(ctx, q); !page.Info.IsStream {
-		return page, err
+	} else {
+		page, err = s.heads.Do(ctx, q)
+		if !page.Info.IsStream {
+			return page, err
+		}
 	}
 	if q.Min > 0 && q.After >= page.Info.First {
 		q.After, q.Limit = 0, min(q.Min, q.Limit)

@@ -67,7 +67,8 @@ func (f *fixture) handle(_ context.Context, p *jobs.Page) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, j := range p.Jobs {
-		switch f.handled[string(j.Value)]++; string(j.Value) {
+		f.handled[string(j.Value)]++
+		switch string(j.Value) {
 		case "broken":
 			j.Keep, j.Err = true, errBroken
 		case "first":

@@ -33,7 +33,8 @@ func (l *lane) noteFailure(ctx context.Context, err error) {
 	l.locked(func() {
 		l.keptBefore.merge(l.kept)
 		l.kept = delay{}
-		if isDelayed = l.hadJobs; isDelayed {
+		isDelayed = l.hadJobs
+		if isDelayed {
 			l.waiting.merge(delay{l.queue.Now(), err})
 		}
 	})

@@ -175,7 +175,8 @@ func (n *node) Leads(string) bool {
 
 func (n *node) Members() (names []string) {
 	n.c.locked(func() {
-		if names = n.view; names == nil {
+		names = n.view
+		if names == nil {
 			names = n.c.members
 		}
 	})
@@ -189,7 +190,8 @@ func (n *node) Handle(topic string, answer peers.Handler) {
 func (n *node) Call(ctx context.Context, name, topic, request string) ([]string, error) {
 	var other *node
 	n.c.locked(func() {
-		if other = n.c.running[name]; other != nil && n.delays {
+		other = n.c.running[name]
+		if other != nil && n.delays {
 			handler := other.handlers[topic]
 			n.late, other = append(n.late, func() { _, _ = handler(n.c.t.Context(), request) }), nil
 		}

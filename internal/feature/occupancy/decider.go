@@ -119,7 +119,8 @@ func (d *decider) load(ctx context.Context, changes []change) ([]record, error) 
 	records := make([]record, len(names))
 	var pending []record
 	for i, name := range names {
-		if records[i] = parseRecord(name, items[i]); !records[i].isAppended {
+		records[i] = parseRecord(name, items[i])
+		if !records[i].isAppended {
 			pending = append(pending, records[i])
 		}
 	}

@@ -159,7 +159,8 @@ func (nl *nameList) leave(name string) (isKept, wasRefused bool) {
 	if e.count == 0 {
 		return true, false
 	}
-	if e.count--; e.count == 0 {
+	e.count--
+	if e.count == 0 {
 		wasRefused = !e.isAdmitted
 		delete(s.refused, name)
 		if s.leftBytes >= maxLeftBytes {

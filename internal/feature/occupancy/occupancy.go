@@ -101,7 +101,8 @@ func New(cfg Config) *Tracker {
 // Online records that a user's first connection to this node has opened.
 func (t *Tracker) Online(user string) {
 	name := userPrefix + user
-	if t.arrive(name); !t.admit(name, Client{User: user}) {
+	t.arrive(name)
+	if !t.admit(name, Client{User: user}) {
 		t.hasLoss.Store(true)
 	}
 }
@@ -127,7 +128,8 @@ func (t *Tracker) Vacated(key string) { t.leave(keyPrefix + key) }
 // on this node until Left has been called as often as Joined.
 func (t *Tracker) Joined(key, user string, by Client) {
 	name := memberName(key, user)
-	if t.arrive(name); !t.admit(name, by) {
+	t.arrive(name)
+	if !t.admit(name, by) {
 		t.hasLoss.Store(true)
 	}
 }
@@ -218,12 +220,14 @@ func (j *job) try(ctx context.Context, step func(context.Context) error) time.Du
 	switch err := step(ctx); {
 	case ctx.Err() != nil:
 	case err != nil:
-		if j.failures++; j.failures > toleratedFailures && j.failure.Swap(&err) == nil {
+		j.failures++
+		if j.failures > toleratedFailures && j.failure.Swap(&err) == nil {
 			j.log.Warn("events about users and keys are delayed", "err", err)
 		}
 		return retryInterval
 	default:
-		if j.failures = 0; j.failure.Swap(nil) != nil {
+		j.failures = 0
+		if j.failure.Swap(nil) != nil {
 			j.log.Info("events about users and keys continue")
 		}
 	}

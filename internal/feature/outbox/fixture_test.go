@@ -164,8 +164,11 @@ func (a *app) failing(fail func(message.Push) error) publishFunc {
 		for i, p := range pushes {
 			if failed[p.Key] && p.Expire > 0 {
 				receipts[i].Err = message.ErrSkipped
-			} else if receipts[i].Err = fail(p); receipts[i].Err == nil {
-				receipts[i] = a.hub.Publish(ctx, pushes[i:i+1])[0]
+			} else {
+				receipts[i].Err = fail(p)
+				if receipts[i].Err == nil {
+					receipts[i] = a.hub.Publish(ctx, pushes[i:i+1])[0]
+				}
 			}
 			failed[p.Key] = failed[p.Key] || receipts[i].Err != nil
 		}

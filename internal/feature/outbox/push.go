@@ -25,7 +25,8 @@ func (r *Relay) pushRows(ctx context.Context, rows []*row, readAt time.Time) {
 	for len(rows) > 0 && ctx.Err() == nil {
 		if r.isStale(readAt) {
 			readAt = r.cfg.Now()
-			if rows = r.dropWithdrawn(ctx, rows); len(rows) == 0 {
+			rows = r.dropWithdrawn(ctx, rows)
+			if len(rows) == 0 {
 				return
 			}
 		}
@@ -132,7 +133,8 @@ func (r *Relay) newPush(row *row) message.Push {
 	if row.expire != nil {
 		lifetime = max(time.Duration(*row.expire)*time.Millisecond, 0)
 	}
-	if r.cfg.Namespaces().SetLifetime(&push, lifetime); push.Expire == 0 {
+	r.cfg.Namespaces().SetLifetime(&push, lifetime)
+	if push.Expire == 0 {
 		push.IdemKey = nil // only a stored message can have an idempotency key
 	}
 	if row.wakeAfter != nil {
@@ -141,7 +143,8 @@ func (r *Relay) newPush(row *row) message.Push {
 			push.WakeAfter = message.NoWake
 		}
 	}
-	if push.Meta = row.meta; row.schedule != nil {
+	push.Meta = row.meta
+	if row.schedule != nil {
 		// A cancellation needs its idempotency key even if the namespace stores no messages.
 		push.Schedule, push.IdemKey = new(*row.schedule), row.idem[:]
 	}

@@ -38,7 +38,8 @@ func TestOnceAndInOrderWithConcurrentWriters(t *testing.T) {
 				if faults == 0 || random.IntN(20) > 0 {
 					return nil
 				}
-				if faults--; faults%2 == 0 {
+				faults--
+				if faults%2 == 0 {
 					return message.ErrUnavailable
 				}
 				a.hub.Publish(context.Background(), []message.Push{p})

@@ -119,7 +119,8 @@ func (f *fixture) expectList(key, want string) {
 		for _, r := range page.Receipts {
 			got = append(got, fmt.Sprintf("%s/%s=%d", r.User, r.Device, r.Acknowledged))
 		}
-		if q.After = page.Next; q.After == "" {
+		q.After = page.Next
+		if q.After == "" {
 			break
 		}
 	}

@@ -36,7 +36,8 @@ func (hs *holds) release(user string, h *hold) {
 	close(h.released)
 	hs.mu.Lock()
 	defer hs.mu.Unlock()
-	if hs.byUser[user] = slices.DeleteFunc(hs.byUser[user], func(other *hold) bool { return other == h }); len(hs.byUser[user]) == 0 {
+	hs.byUser[user] = slices.DeleteFunc(hs.byUser[user], func(other *hold) bool { return other == h })
+	if len(hs.byUser[user]) == 0 {
 		delete(hs.byUser, user)
 	}
 }

@@ -226,7 +226,8 @@ func (s *Service) Renew(key string, h message.Holder, id int64) {
 // loadGranted is like load, but fails if g has ended by the time the store responds. Before it
 // checks g, it reads any removals that the node has missed, in case the node was frozen.
 func (s *Service) loadGranted(ctx context.Context, g grant.Grant, h message.Holder) (current position, owned map[message.Holder]record, err error) {
-	if current, owned, err = s.load(ctx, slot{g.Key(), h}); err == nil {
+	current, owned, err = s.load(ctx, slot{g.Key(), h})
+	if err == nil {
 		err = s.CatchUp(ctx)
 	}
 	return current, owned, cmp.Or(err, g.Check(grant.Subscribe))

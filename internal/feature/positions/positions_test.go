@@ -173,7 +173,8 @@ func TestHighestAndForgetCoverLargeRooms(t *testing.T) {
 				t.Fatal(err)
 			}
 			got[i] = append(got[i], pages[0].Users...)
-			if q.From = pages[0].Next; q.From == "" {
+			q.From = pages[0].Next
+			if q.From == "" {
 				break
 			}
 		}

@@ -177,7 +177,8 @@ func (r *registry) limitKeys(ctx context.Context, at slot) error {
 	oldest := keys[:min(max(len(keys)+1-limit+limit/512, 0), maxAtOnce)]
 	for i := range oldest {
 		n, err := r.forgetUser(ctx, oldest[i].Name, at.holder.User)
-		if r.stats.evicted.Add(int64(n)); err != nil {
+		r.stats.evicted.Add(int64(n))
+		if err != nil {
 			return err
 		}
 	}

@@ -66,7 +66,8 @@ func (s *Service) createTemporary(ctx context.Context, at slot) (int64, error) {
 	}
 	item := newTemporaryItem(at, start, s.cfg.Now())
 	s.cfg.Quota.Charge(at.payer(), quota.Item(quota.Positions, at.key, &item))
-	if s.stats.registered.Add(1); isLost {
+	s.stats.registered.Add(1)
+	if isLost {
 		// The position is saved when the client acknowledges the gap notice, which may not arrive.
 		return start, message.ErrPositionLost
 	}

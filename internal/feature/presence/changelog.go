@@ -47,7 +47,8 @@ func (cl *changeLog) add(c change) {
 func (cl *changeLog) removeOldest() {
 	cl.bytes -= cl.changes[0].size()
 	cl.changes[0] = change{}
-	if cl.changes = cl.changes[1:]; len(cl.changes) == 0 {
+	cl.changes = cl.changes[1:]
+	if len(cl.changes) == 0 {
 		cl.changes = nil
 	}
 }

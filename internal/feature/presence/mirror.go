@@ -67,7 +67,8 @@ func (ms *mirrors) setListening(key string, hasListeners bool) {
 	}
 	ms.listened[key] = struct{}{}
 	for m := range ms.all {
-		if m.markStale(key, firstListener); m.interrupt != nil {
+		m.markStale(key, firstListener)
+		if m.interrupt != nil {
 			m.interrupt()
 			m.interrupt = nil
 		}
@@ -115,13 +116,15 @@ func (ms *mirrors) remove(m *mirror) noticesByKey {
 func (ms *mirrors) nextSnapshots(m *mirror, interrupt func()) (keys [][]byte) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	if m.interrupt = nil; len(m.stale) == 0 {
+	m.interrupt = nil
+	if len(m.stale) == 0 {
 		m.stale, m.interrupt = nil, interrupt
 	}
 	bytes := 0
 	for key := range m.stale {
 		keys = append(keys, []byte(key))
-		if bytes += len(key); len(keys) == maxSnapshots || bytes > maxSnapshotKeyBytes {
+		bytes += len(key)
+		if len(keys) == maxSnapshots || bytes > maxSnapshotKeyBytes {
 			break
 		}
 	}
@@ -175,14 +178,16 @@ func (ms *mirrors) applySnapshot(m *mirror, key string, members []message.Sender
 	if !isStale {
 		return // The key has lost its listeners.
 	}
-	if delete(m.stale, key); why == missedChanges {
+	delete(m.stale, key)
+	if why == missedChanges {
 		ms.removeAbsent(m, key, members, notices)
 	}
 	for _, member := range members {
 		if _, isKnown := m.members[key][member.Client]; isKnown {
 			continue
 		}
-		if ms.put(m, key, mirrored{member, why == missedChanges}); why == missedChanges {
+		ms.put(m, key, mirrored{member, why == missedChanges})
+		if why == missedChanges {
 			notices.add(key, member, false)
 		}
 	}
@@ -217,7 +222,8 @@ func (ms *mirrors) put(m *mirror, key string, member mirrored) {
 func (ms *mirrors) delete(m *mirror, key, client string) {
 	members := m.members[key]
 	before := len(members)
-	if delete(members, client); len(members) == 0 {
+	delete(members, client)
+	if len(members) == 0 {
 		delete(m.members, key)
 	}
 	ms.size += len(members) - before

@@ -102,7 +102,8 @@ func (c simulatedCluster) Call(ctx context.Context, name, _, query string) (text
 		return peer
 	}
 	if peer := reach(); peer != nil {
-		if texts, err = peer.answer(ctx, query); reach() == peer && ctx.Err() == nil {
+		texts, err = peer.answer(ctx, query)
+		if reach() == peer && ctx.Err() == nil {
 			return texts, err
 		}
 	}
@@ -152,7 +153,8 @@ func (n *node) expect(want ...string) {
 	time.Sleep(time.Second)
 	var got []string
 	n.net.change(func() { got, n.notices = n.notices, nil })
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		n.net.t.Errorf("%s got the notices %q, want %q", n.name, got, want)
 	}
 }
@@ -276,7 +278,8 @@ func TestEqualQueriesShareTheirWorkAndSeeEarlierJoins(t *testing.T) {
 			})
 			synctest.Wait()
 		}
-		if wg.Wait(); n.lookups != 2 {
+		wg.Wait()
+		if n.lookups != 2 {
 			t.Errorf("50 queries caused %d lookups, want 2", n.lookups)
 		}
 	})

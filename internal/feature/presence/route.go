@@ -58,7 +58,8 @@ func (p *Presence) PublicRoute(authorize func(r *http.Request, key, token string
 func (p *Presence) servePage(r *http.Request, g grant.Grant, params url.Values) (pageResponse, error) {
 	q := Query{Key: g.Key(), After: params.Get("after"), Limit: defaultPageSize, Count: true}
 	if params.Has("limit") {
-		if q.Limit, _ = strconv.Atoi(params.Get("limit")); q.Limit < 1 || q.Limit > maxPageSize {
+		q.Limit, _ = strconv.Atoi(params.Get("limit"))
+		if q.Limit < 1 || q.Limit > maxPageSize {
 			return pageResponse{}, web.BadParameter("limit is a number from 1 to %d", maxPageSize)
 		}
 	}

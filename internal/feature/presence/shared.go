@@ -33,7 +33,8 @@ func (s *sharedQueries) do(ctx context.Context, q Query, run func(Query) (Page, 
 	if s.next == nil {
 		s.next = map[Query]*queryRun{}
 	}
-	if s.next[q] = r; !isRunning {
+	s.next[q] = r
+	if !isRunning {
 		go s.runAll(q, run)
 	}
 	s.mu.Unlock()
@@ -57,7 +58,8 @@ func (s *sharedQueries) takeNext(q Query) *queryRun {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.next[q]
-	if s.next[q] = nil; r == nil {
+	s.next[q] = nil
+	if r == nil {
 		delete(s.next, q)
 	}
 	return r

@@ -82,7 +82,8 @@ func (p *Presence) answerSync(ctx context.Context, r *syncRequest) ([]string, er
 		}
 		// Leave the remaining keys to the next request long before the limit is reached. Otherwise
 		// the previous snapshots could use up the room that the next one needs.
-		if header.Sizes = append(header.Sizes, n); bytes > maxSnapshotBytes/16 {
+		header.Sizes = append(header.Sizes, n)
+		if bytes > maxSnapshotBytes/16 {
 			break
 		}
 	}

@@ -80,7 +80,8 @@ func (s *Service) ask(ctx context.Context, q keyQuery) (byKey map[string]Key, mi
 	byKey = map[string]Key{}
 	for _, a := range answers {
 		k := byKey[string(a.Key)]
-		if k.Key, k.Subscribers = string(a.Key), k.Subscribers+a.Subscribers; a.Subscribers == 0 {
+		k.Key, k.Subscribers = string(a.Key), k.Subscribers+a.Subscribers
+		if a.Subscribers == 0 {
 			k.Users = append(k.Users, string(a.User))
 		}
 		byKey[k.Key] = k
@@ -107,7 +108,8 @@ func (s *Service) describeLocal(_ context.Context, q keyQuery) (answers []keyAns
 		if count == 0 {
 			continue
 		}
-		if answers = append(answers, keyAnswer{Key: []byte(key), Subscribers: count}); q.WithUsers {
+		answers = append(answers, keyAnswer{Key: []byte(key), Subscribers: count})
+		if q.WithUsers {
 			for _, member := range s.cfg.Table.AllLocal(gateway.RosterName{Kind: gateway.MemberRoster, Name: key}) {
 				answers = append(answers, keyAnswer{Key: []byte(key), User: []byte(member.User)})
 			}

@@ -61,7 +61,8 @@ func (n *node) Others() (names []string) {
 
 func (n *node) Call(ctx context.Context, name, topic, query string) (texts []string, err error) {
 	var to *node
-	if n.locked(func() { to, n.calls = n.nodes[name], n.calls+1 }); to == nil {
+	n.locked(func() { to, n.calls = n.nodes[name], n.calls+1 })
+	if to == nil {
 		return nil, errors.New("no such node")
 	}
 	texts, err = to.handlers[topic](ctx, query)
@@ -76,7 +77,8 @@ func (n *node) Call(ctx context.Context, name, topic, query string) (texts []str
 
 func (n *node) Local(name gateway.RosterName, user string) (e gateway.RosterEntry) {
 	n.locked(func() {
-		if e.User = user; n.local[[2]string{name.Name, user}] {
+		e.User = user
+		if n.local[[2]string{name.Name, user}] {
 			e.Count = 1
 		}
 	})
@@ -120,7 +122,8 @@ func (n *node) expect(want ...string) {
 			}
 		}
 	})
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		n.t.Errorf("node %s knows the remote members %q, want %q", n.name, got, want)
 	}
 }
@@ -148,7 +151,8 @@ func TestSyncDoesNotWaitForTheLongPoll(t *testing.T) {
 		started := time.Now()
 		a.exchange.Follow(gateway.RosterName{Name: "other"}, true)
 		a.exchange.Sync(a.t.Context())
-		if a.expect("k/1", "other/1"); time.Since(started) > 10*time.Millisecond {
+		a.expect("k/1", "other/1")
+		if time.Since(started) > 10*time.Millisecond {
 			a.t.Errorf("Sync took %v, want a few round trips of 1 ms", time.Since(started))
 		}
 		b.set("k", "not UTF-8: \xff", true)

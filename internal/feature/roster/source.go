@@ -85,7 +85,8 @@ func (src *source) run(ctx context.Context) {
 func (src *source) endSession() {
 	src.mu.Lock()
 	defer src.mu.Unlock()
-	if src.session, src.pending = 0, nil; src.round != nil {
+	src.session, src.pending = 0, nil
+	if src.round != nil {
 		close(src.round)
 		src.round = nil
 	}
@@ -102,8 +103,11 @@ func (src *source) nextRequest() (r *request, round chan struct{}) {
 	}
 	if len(src.needed) == 0 && len(src.pending) == 0 {
 		src.session, src.pending = 0, nil
-	} else if r = src.takePending(); len(src.pending) > 0 {
-		return r, nil
+	} else {
+		r = src.takePending()
+		if len(src.pending) > 0 {
+			return r, nil
+		}
 	}
 	round, src.round = src.round, nil
 	if r != nil {
@@ -130,7 +134,8 @@ func (src *source) takePending() *request {
 			r.Drop = append(r.Drop, toWire(name))
 		}
 		delete(src.pending, name)
-		if bytes += len(name.Name) + 32; bytes > maxNameBytes {
+		bytes += len(name.Name) + 32
+		if bytes > maxNameBytes {
 			break
 		}
 	}

@@ -31,13 +31,15 @@ func (s *Service) add(ctx context.Context, changes []change) error {
 		if old := current[jobName(&j.Push)]; old != nil {
 			j.replaces = old.id
 		}
-		if c.receipt.Duplicate, err = s.recordRequest(ctx, j); !c.receipt.Duplicate {
+		c.receipt.Duplicate, err = s.recordRequest(ctx, j)
+		if !c.receipt.Duplicate {
 			jobs[i] = j
 		}
 		*c.push.Schedule = *j.Schedule
 		return err
 	})
-	if jobs = slices.DeleteFunc(jobs, func(j *job) bool { return j == nil }); err != nil || len(jobs) == 0 {
+	jobs = slices.DeleteFunc(jobs, func(j *job) bool { return j == nil })
+	if err != nil || len(jobs) == 0 {
 		return err
 	}
 	return s.write(ctx, jobs, current)
@@ -75,7 +77,8 @@ func newJob(p *message.Push, version int64, now time.Time) *job {
 	binary.BigEndian.PutUint64(j.id[:], uint64(later(at, now).UnixMilli()))
 	binary.BigEndian.PutUint64(j.id[8:], uint64(version))
 	binary.BigEndian.PutUint64(j.id[16:], rand.Uint64())
-	if j.Schedule = (&message.Schedule{Name: p.Schedule.Name, At: at}); j.Schedule.Name == "" {
+	j.Schedule = (&message.Schedule{Name: p.Schedule.Name, At: at})
+	if j.Schedule.Name == "" {
 		j.Schedule.Name = fmt.Sprintf("%d-%x", at.Unix(), j.id[16:]) // Such names sort by time.
 	}
 	return j

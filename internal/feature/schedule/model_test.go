@@ -62,7 +62,8 @@ func (m *model) run(keys []string) {
 				break
 			}
 		}
-		if m.advance(time.Duration(m.rand.IntN(1000)) * time.Millisecond); m.rand.IntN(50) == 0 {
+		m.advance(time.Duration(m.rand.IntN(1000)) * time.Millisecond)
+		if m.rand.IntN(50) == 0 {
 			m.advance(writeGrace)
 		}
 		m.late = slices.DeleteFunc(m.late, func(write func() error) bool { return m.rand.IntN(10) == 0 && must(true, write()) })
@@ -162,7 +163,8 @@ func (b *backend) send(p message.Push) {
 // end records that the push of that name was replaced or cancelled, unless it was too late.
 func (b *backend) end(name string) {
 	if p := b.current[name]; p != nil {
-		if p.least = 0; !b.mayBeDue(p.at) {
+		p.least = 0
+		if !b.mayBeDue(p.at) {
 			p.most = 0
 		}
 	}

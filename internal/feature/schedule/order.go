@@ -75,7 +75,8 @@ func (s *Service) findEarlier(ctx context.Context, own []*firing, items []store.
 				earlier = append(earlier, f)
 			}
 		}
-		if searched += len(page); searched > maxSearchedJobs {
+		searched += len(page)
+		if searched > maxSearchedJobs {
 			return errManyJobs
 		}
 		return nil

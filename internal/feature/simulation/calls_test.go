@@ -71,13 +71,15 @@ func call[T any](ctx context.Context, p *process, to link, what string, serve fu
 	f, done := p.drawFate(to, what), make(chan struct{})
 	p.w.running.Go(func() {
 		defer close(done)
-		if p.travel(f.there); !f.isLost {
+		p.travel(f.there)
+		if !f.isLost {
 			reply, err = serve(f)
 		}
 		if *tracesCalls {
 			p.w.logf("    %s: %s %s: %v, %+v", p.name, to, what, err, f)
 		}
-		if p.travel(f.back); f.err != nil {
+		p.travel(f.back)
+		if f.err != nil {
 			reply, err = none, f.err
 		}
 	})

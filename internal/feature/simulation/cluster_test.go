@@ -53,7 +53,8 @@ func (w *world) setMember(name string, position int) {
 func (p *process) adopt(view *ring) {
 	isNewer := false
 	p.w.locked(func() {
-		if isNewer = view.version > p.nodes.view.Load().version; isNewer {
+		isNewer = view.version > p.nodes.view.Load().version
+		if isNewer {
 			p.nodes.view.Store(view)
 		}
 	})

@@ -51,7 +51,8 @@ func (w *world) start(name string) {
 	w.logf("%s has started", name)
 	var view ring
 	w.locked(func() { w.processes[name], view = p, w.ring })
-	if p.adopt(&view); !slices.Contains(view.names, name) {
+	p.adopt(&view)
+	if !slices.Contains(view.names, name) {
 		w.setMember(name, w.newRandom("join", name).IntN(len(nodeNames)))
 	}
 }
@@ -95,7 +96,8 @@ func (p *process) serve(request func(context.Context) error) (err error) {
 		return errRefused
 	}
 	p.w.locked(func() {
-		if err = p.ctx.Err(); err == nil {
+		err = p.ctx.Err()
+		if err == nil {
 			p.tasks.Add(1)
 		}
 	})
@@ -125,7 +127,8 @@ type visit struct {
 func (v *visit) begin() (ok bool) {
 	p := v.p
 	p.w.locked(func() {
-		if ok = !p.isDraining; !ok {
+		ok = !p.isDraining
+		if !ok {
 			return
 		}
 		p.w.history.visits = append(p.w.history.visits, v)

@@ -75,7 +75,8 @@ const (
 // is not repeated, but its message may have been stored.
 func (w *world) push(r *rand.Rand) {
 	push := message.Push{Key: pick(r, rooms), Expire: time.Hour}
-	if push.Payload = []byte(`"from the backend"`); r.IntN(3) == 0 {
+	push.Payload = []byte(`"from the backend"`)
+	if r.IntN(3) == 0 {
 		sender := pick(r, members)
 		push.Payload, push.Meta = fmt.Appendf(nil, `"from %s"`, sender), &message.Meta{Sender: &message.Sender{User: sender}}
 	}
@@ -121,7 +122,8 @@ func (w *world) acknowledge(r *rand.Rand) {
 	m, ok := w.pickMessage(r)
 	ack := &acknowledgement{messageName: m, user: user}
 	w.locked(func() {
-		if ok = ok && p != nil && !w.history.removal.concerns(user, m.key); ok {
+		ok = ok && p != nil && !w.history.removal.concerns(user, m.key)
+		if ok {
 			w.history.acks = append(w.history.acks, ack)
 		}
 	})
@@ -166,7 +168,8 @@ func (w *world) remove(r *rand.Rand) {
 	for end := time.Now().Add(recoveryTime); time.Now().Before(end); time.Sleep(upTo(r, time.Second)) {
 		p := w.process(pick(r, nodeNames))
 		err := p.serve(func(ctx context.Context) error { return p.remove(ctx, rm) })
-		if w.logf("%s %s %s: %v", rm.kind, rm.user, rm.key, err); err == nil {
+		w.logf("%s %s %s: %v", rm.kind, rm.user, rm.key, err)
+		if err == nil {
 			w.locked(func() { w.history.removal.completed = time.Now() })
 			return
 		}

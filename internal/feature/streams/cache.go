@@ -79,7 +79,8 @@ func (c *cache) unlock(s *slot) {
 
 // leave records that a request no longer uses s. The caller holds c.mu.
 func (c *cache) leave(s *slot) {
-	if s.users--; s.users == 0 && s.bytes == 0 {
+	s.users--
+	if s.users == 0 && s.bytes == 0 {
 		delete(c.slots, s.key)
 	}
 }

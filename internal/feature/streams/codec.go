@@ -40,7 +40,8 @@ func number[T ~int64 | ~int | ~uint8](c *codec, v *T) {
 
 func (c *codec) text(s *string) {
 	n := len(*s)
-	switch number(c, &n); {
+	number(c, &n)
+	switch {
 	case !c.isReading:
 		c.out = append(c.out, *s...)
 	case n < 0 || n > len(c.in):
@@ -58,7 +59,8 @@ func (c *codec) flags(flags ...*bool) {
 			bits |= 1 << i
 		}
 	}
-	if number(c, &bits); c.isReading {
+	number(c, &bits)
+	if c.isReading {
 		for i, f := range flags {
 			*f = bits&(1<<i) != 0
 		}
@@ -72,7 +74,8 @@ func (c *codec) time(t *time.Time) {
 	if !t.IsZero() {
 		milli = max(t.UnixMilli(), 1)
 	}
-	if number(c, &milli); c.isReading && milli != 0 {
+	number(c, &milli)
+	if c.isReading && milli != 0 {
 		*t = time.UnixMilli(milli)
 	}
 }
@@ -80,7 +83,8 @@ func (c *codec) time(t *time.Time) {
 // duration handles a duration to the millisecond.
 func (c *codec) duration(d *time.Duration) {
 	milli := d.Milliseconds()
-	if number(c, &milli); c.isReading {
+	number(c, &milli)
+	if c.isReading {
 		*d = time.Duration(milli) * time.Millisecond
 	}
 }
@@ -88,7 +92,8 @@ func (c *codec) duration(d *time.Duration) {
 // length encodes or decodes the length of a list. Decoding also allocates the list.
 func length[T any](c *codec, list *[]T) {
 	n := len(*list)
-	switch number(c, &n); {
+	number(c, &n)
+	switch {
 	case !c.isReading || n == 0:
 	case n < 0 || n > len(c.in):
 		c.failed = true
@@ -106,7 +111,8 @@ func (s *Settings) code(c *codec) {
 }
 
 func (o *Origin) code(c *codec) {
-	if c.text(&o.Key); o.Key != "" {
+	c.text(&o.Key)
+	if o.Key != "" {
 		number(c, &o.ID)
 		number(c, &o.Offset)
 		number(c, &o.SubOffset)
@@ -114,7 +120,8 @@ func (o *Origin) code(c *codec) {
 }
 
 func (p *Producer) code(c *codec) {
-	if c.text(&p.ID); p.ID != "" {
+	c.text(&p.ID)
+	if p.ID != "" {
 		number(c, &p.Epoch)
 		number(c, &p.Seq)
 	}
@@ -132,7 +139,8 @@ func (s *State) code(c *codec) {
 	c.time(&s.Written)
 	c.duration(&s.Lifetime)
 	s.Origin.code(c)
-	if c.flags(&s.IsDeleted, &isLost); isLost {
+	c.flags(&s.IsDeleted, &isLost)
+	if isLost {
 		ending = Lost
 	}
 	s.Ending = ending

@@ -85,7 +85,8 @@ func (s *Service) hasExpired(ctx context.Context, key string, r *record) (bool, 
 	if err != nil || !isDue(at, s.cfg.Now()) {
 		return false, err
 	}
-	if err = store.ConfirmLast(ctx, s.cfg.Store, key, r.messageID); err == nil {
+	err = store.ConfirmLast(ctx, s.cfg.Store, key, r.messageID)
+	if err == nil {
 		at, err = s.expiry(ctx, key, &r.State)
 	}
 	return isDue(at, s.cfg.Now()), err
@@ -139,7 +140,8 @@ func (s *Service) Check(ctx context.Context, key string, workingSince time.Time,
 	if err == nil && !isDeleted {
 		expiry, err = s.expiry(ctx, key, &r.State)
 	}
-	if next = r.nextCheck(expiry, workingSince); err != nil || !isDue(next, now) {
+	next = r.nextCheck(expiry, workingSince)
+	if err != nil || !isDue(next, now) {
 		return r.State, next, err
 	}
 	if next.Equal(r.writerDeadline(workingSince)) {

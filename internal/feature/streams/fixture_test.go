@@ -184,7 +184,8 @@ func (f *fixture) content(key string) string {
 		for _, c := range page.Chunks {
 			all = append(all, c.Payload...)
 		}
-		if offset = page.Next; offset == page.Tail {
+		offset = page.Next
+		if offset == page.Tail {
 			return string(all)
 		}
 	}

@@ -86,7 +86,8 @@ func repeatFork(r *record, c Create) (Result, error) {
 // inherit returns s with the content type and the expiry of the source, unless s has its own.
 func inherit(s Settings, source *Settings) Settings {
 	s.ContentType = cmp.Or(s.ContentType, source.ContentType)
-	if s.ExpiresAt = s.ExpiresAt.Truncate(time.Millisecond); !s.HasTTL && s.ExpiresAt.IsZero() {
+	s.ExpiresAt = s.ExpiresAt.Truncate(time.Millisecond)
+	if !s.HasTTL && s.ExpiresAt.IsZero() {
 		s.HasTTL, s.TTL, s.ExpiresAt = source.HasTTL, source.TTL, source.ExpiresAt
 	}
 	return s

@@ -82,7 +82,8 @@ func (s *Service) removeDirectly(ctx context.Context, key string) (removed bool,
 			return false, err
 		}
 	}
-	if _, err = s.cfg.Store.Delete(ctx, key); err == nil && r.Origin.Key != "" {
+	_, err = s.cfg.Store.Delete(ctx, key)
+	if err == nil && r.Origin.Key != "" {
 		s.removeIfGone(ctx, r.Origin.Key)
 	}
 	if err == nil && r.hasForks {

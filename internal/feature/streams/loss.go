@@ -26,7 +26,8 @@ const (
 
 // noteLoss sets s.hasLoss, given the owner's earlier snapshot of the same key.
 func (s *snapshot) noteLoss(earlier *snapshot) {
-	if s.highestSeen = s.messageID; earlier.ID == s.ID {
+	s.highestSeen = s.messageID
+	if earlier.ID == s.ID {
 		s.highestSeen = max(s.messageID, earlier.highestSeen)
 	}
 	s.hasLoss = s.condition == alive && !s.IsClosed() && !s.IsDeleted && max(s.last, s.highestSeen) > s.messageID

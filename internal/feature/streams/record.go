@@ -65,7 +65,8 @@ func (r *record) code(c *codec) {
 	number(c, &r.nonce)
 	number(c, &r.depth)
 	number(c, &r.sinceTables)
-	if number(c, &r.tablesAt); r.tablesAt != 0 {
+	number(c, &r.tablesAt)
+	if r.tablesAt != 0 {
 		return
 	}
 	length(c, &r.others)
@@ -84,7 +85,8 @@ func (r *record) encode(payload int) string {
 	if size := r.tables.size(); size == 0 || r.sinceTables > int64(minBytesBetweenTables+4*size) {
 		r.tablesAt = 0
 	}
-	if r.sinceTables += int64(payload); r.tablesAt == 0 {
+	r.sinceTables += int64(payload)
+	if r.tablesAt == 0 {
 		r.sinceTables = 0
 	}
 	r.used += int64(payload)
@@ -96,7 +98,8 @@ func (r *record) encode(payload int) string {
 // setMessage completes r with the message that carries it. The state in a message cannot have the
 // ID or the size of that message, because they are not known when the state is encoded.
 func (r *record) setMessage(id int64, mark *message.StreamMark, payload int) {
-	if r.messageID, r.Tail = id, mark.Before; payload > 0 {
+	r.messageID, r.Tail = id, mark.Before
+	if payload > 0 {
 		r.Tail = id
 	}
 	if r.ID == 0 {

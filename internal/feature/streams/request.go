@@ -124,7 +124,8 @@ func answerOf(r *message.Receipt) (a answer, err error) {
 		return a, r.Err
 	}
 	c := codec{isReading: true, in: r.Answer}
-	if a.code(&c); c.failed || a.refusal < 0 || a.refusal > len(refusals()) {
+	a.code(&c)
+	if c.failed || a.refusal < 0 || a.refusal > len(refusals()) {
 		return answer{}, errMalformed
 	}
 	if a.refusal > 0 {

@@ -213,7 +213,8 @@ func (s *Scheduler) settle(ctx context.Context, e *dueEntry, st *State) error {
 
 // report stores the event for an abandoned stream. If that is repeated, the event keeps its ID.
 func (s *Scheduler) report(ctx context.Context, e *dueEntry, a abandonment) error {
-	if e.overdue = a; s.cfg.AppendEvents != nil {
+	e.overdue = a
+	if s.cfg.AppendEvents != nil {
 		err := s.cfg.AppendEvents(ctx, events.Event{
 			ID: events.NewID("stream.abandoned", e.key, strconv.FormatInt(a.id, 10)), Type: "stream.abandoned", Time: s.cfg.Now(),
 			Fields: struct {

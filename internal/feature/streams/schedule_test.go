@@ -34,7 +34,8 @@ func TestAbandonedStreamIsReportedOnceDespiteFailures(t *testing.T) {
 		s := streams.NewScheduler(streams.SchedulerConfig{
 			Items: items, Nodes: peers.Single{Name: "n1"}, Timeout: time.Second, Now: time.Now,
 			AppendEvents: func(_ context.Context, e ...events.Event) error {
-				if attempts = append(attempts, e...); len(attempts) == 1 {
+				attempts = append(attempts, e...)
+				if len(attempts) == 1 {
 					return message.ErrUnknown
 				}
 				return nil

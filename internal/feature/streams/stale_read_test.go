@@ -151,7 +151,8 @@ type splitStore struct {
 }
 
 func (s *splitStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	if s.oldReads--; s.oldReads >= 0 {
+	s.oldReads--
+	if s.oldReads >= 0 {
 		return s.Backend.Range(ctx, key, from, to, reverse, limit, maxBytes)
 	}
 	return s.current.Range(ctx, key, from, to, reverse, limit, maxBytes)

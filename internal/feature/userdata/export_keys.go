@@ -31,7 +31,8 @@ func (e *export) writeOwnKeys(ctx context.Context) error {
 		for i := 0; i < len(keys) && err == nil; i++ {
 			err = e.writeKey(ctx, keys[i], &infos[i])
 		}
-		if after = next; err != nil || next == "" {
+		after = next
+		if err != nil || next == "" {
 			return err
 		}
 	}
@@ -93,7 +94,8 @@ func (e *export) writeStream(ctx context.Context, key string) error {
 		err = writeEach(e, "message", key, page.Chunks, func(c *streams.Chunk) any {
 			return describeMessage(&message.Message{ID: c.Offset, Payload: c.Payload, Expires: message.Never})
 		})
-		if offset = page.Next; err != nil || offset == page.Tail {
+		offset = page.Next
+		if err != nil || offset == page.Tail {
 			return err
 		}
 	}

@@ -113,7 +113,8 @@ func (s *Service) serveKeys(r *http.Request, user string) (any, error) {
 
 // readKeys is like userkeys.Index.Page, but leaves out the empty keys.
 func (s *Service) readKeys(ctx context.Context, user, prefix, after string) (keys []string, next string, err error) {
-	if keys, next, err = s.cfg.Index.Page(ctx, user, prefix, after, keysPerRead); err == nil {
+	keys, next, err = s.cfg.Index.Page(ctx, user, prefix, after, keysPerRead)
+	if err == nil {
 		keys, err = s.cfg.Index.WithData(ctx, keys)
 	}
 	return keys, next, err

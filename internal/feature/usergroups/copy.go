@@ -65,7 +65,8 @@ func (v userView) copyPending(ctx context.Context, target message.PendingClaim, 
 	left := len(byConsumer)
 	for consumer, ids := range byConsumer {
 		c := message.PendingClaim{Key: target.Key, Group: target.Group, Consumer: consumer, Count: 1, JustID: true, Force: true}
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			c.Last = target.Last
 		}
 		if _, err := v.groups.ClaimPending(ctx, c, ids); err != nil {

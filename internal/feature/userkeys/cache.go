@@ -91,7 +91,8 @@ func (c *cache) begin(keys []string) (w *write, missing []string) {
 func (c *cache) confirm(w *write, keys []string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.validateLocked(); w.generation != c.generation {
+	c.validateLocked()
+	if w.generation != c.generation {
 		w.version = c.nextVersionLocked()
 		return false
 	}

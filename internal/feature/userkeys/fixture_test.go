@@ -192,7 +192,8 @@ func (n *node) list(user, prefix string, limit int) (all []string) {
 	for after := ""; ; {
 		keys, next, err := n.Page(n.w.t.Context(), user, prefix, after, limit)
 		n.w.check(err)
-		if all, after = append(all, keys...), next; next == "" {
+		all, after = append(all, keys...), next
+		if next == "" {
 			return all
 		}
 	}

@@ -41,7 +41,8 @@ func (x *Index) Page(ctx context.Context, user, prefix, after string, limit int)
 	keys = slices.DeleteFunc(keys, func(key string) bool { return key < from || !strings.HasPrefix(key, prefix) })
 	keys = slices.Concat(keys, keysOf(found[0]), keysOf(found[1]))
 	slices.Sort(keys)
-	if keys = slices.Compact(keys); len(keys) > limit {
+	keys = slices.Compact(keys)
+	if len(keys) > limit {
 		keys, next = keys[:limit], keys[limit-1]
 	}
 	access := x.cfg.Access()
@@ -84,7 +85,8 @@ func stillOwns(access *auth.Access, user, key string) bool {
 // calls share a round trip.
 func (x *Index) Inboxes(ctx context.Context, user string) (keys []string, more bool, err error) {
 	access := x.cfg.Access()
-	if keys = access.PersonalKeys(user); !hasUnnamedInboxes(access) {
+	keys = access.PersonalKeys(user)
+	if !hasUnnamedInboxes(access) {
 		return keys, false, nil
 	}
 	entries, err := x.inboxReads.Do(ctx, spanOf(user, inboxClass, "", "", MaxInboxes+1))
@@ -113,7 +115,8 @@ func (x *Index) readSpans(ctx context.Context, spans []store.Span) []store.Resul
 	found, err := x.items.ReadItems(ctx, spans)
 	results := make([]store.Result[[]store.Item], len(spans))
 	for i := range results {
-		if results[i].Err = err; err == nil {
+		results[i].Err = err
+		if err == nil {
 			results[i].Value = found[i]
 		}
 	}

@@ -124,7 +124,8 @@ func (s *scanner) run(ctx context.Context) {
 	var lastStep time.Time
 	var warnings pace.Throttle
 	for pause := time.Duration(0); sleep.For(ctx, pause) == nil; {
-		if pause = tick; !s.hasWork(lastStep) || s.mustWait() {
+		pause = tick
+		if !s.hasWork(lastStep) || s.mustWait() {
 			continue
 		}
 		lastStep = time.Now()
@@ -133,10 +134,12 @@ func (s *scanner) run(ctx context.Context) {
 			_, err = s.advance(ctx, p)
 		}
 		s.lacksRoom.Store(errors.Is(err, errNoRoom))
-		if pause = time.Since(lastStep); err == nil || ctx.Err() != nil {
+		pause = time.Since(lastStep)
+		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		if pause = retryDelay; warnings.Allow(time.Minute) {
+		pause = retryDelay
+		if warnings.Allow(time.Minute) {
 			s.index.cfg.Log.Warn("the scan for users' keys is delayed, so erasures stay pending", "err", err)
 		}
 	}
@@ -185,7 +188,8 @@ func (s *scanner) load(ctx context.Context) (p scanProgress, _ error) {
 // advance scans up to stepPages pages, and reports whether the scan is complete.
 func (s *scanner) advance(ctx context.Context, p scanProgress) (bool, error) {
 	for pages := 0; p.Stage < scanned; pages++ {
-		if s.complete.Store(nil); pages == stepPages {
+		s.complete.Store(nil)
+		if pages == stepPages {
 			return false, nil
 		}
 		if err := s.scanPage(ctx, &p); err != nil {
@@ -206,7 +210,8 @@ func (s *scanner) scanPage(ctx context.Context, p *scanProgress) error {
 	if err := s.enter(ctx, x.entriesOf(keys, 0)); err != nil {
 		return err
 	}
-	if p.Cursor = []byte(next); next == "" {
+	p.Cursor = []byte(next)
+	if next == "" {
 		p.Stage++
 	}
 	p.version++

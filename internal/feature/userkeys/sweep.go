@@ -97,7 +97,8 @@ func (s *sweeper) sweepPage(ctx context.Context) error {
 		return nil
 	}
 	wasLarge := s.from != ""
-	if s.set, s.from = s.set+1, ""; s.set >= entrySets {
+	s.set, s.from = s.set+1, ""
+	if s.set >= entrySets {
 		s.set, s.lastEnded = 0, x.cfg.Now()
 	} else if !wasLarge {
 		return nil

@@ -48,7 +48,8 @@ func (s *Service) renewOnlineUsers(ctx context.Context) error {
 	count := 0
 	for user := range s.gateway.Users() {
 		s.recordIfOnline(user)
-		if count++; count%renewsPerSave != 0 {
+		count++
+		if count%renewsPerSave != 0 {
 			continue
 		}
 		offline, err := s.lastSeen.save(ctx)

@@ -60,7 +60,8 @@ func (n *notes) run(ctx context.Context) {
 		}
 		for ctx.Err() == nil {
 			err := n.save(ctx)
-			if n.failures.report(ctx, err); err == nil {
+			n.failures.report(ctx, err)
+			if err == nil {
 				break
 			}
 			_ = sleep.For(ctx, saveInterval)

@@ -123,7 +123,8 @@ func TestLateRevocationsAreFound(t *testing.T) {
 	} {
 		f.storeRevocation(t, step.name, step.age)
 		err := step.find()
-		if f.poll(t, rs, syncInterval); err != nil || !rs.covers(step.name, 0) {
+		f.poll(t, rs, syncInterval)
+		if err != nil || !rs.covers(step.name, 0) {
 			t.Errorf("the revocation was not found %s, error %v", step.name, err)
 		}
 	}
@@ -142,7 +143,8 @@ func TestReminderBetweenTwoPagesIsNotMissed(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if f.poll(t, rs, time.Second); !rs.covers("late", 0) {
+	f.poll(t, rs, time.Second)
+	if !rs.covers("late", 0) {
 		t.Error("the revocation was not found within a second")
 	}
 }

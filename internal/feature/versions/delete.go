@@ -19,7 +19,8 @@ func (s *Service) Delete(ctx context.Context, key string, ids ...int64) (int, er
 	}
 	// The items may be in another shard, whose failure must not keep the messages readable.
 	deleted, deleteErr := s.deleteStored(ctx, key, ids, true)
-	if err = cmp.Or(deleteErr, err); err != nil || !hasItems {
+	err = cmp.Or(deleteErr, err)
+	if err != nil || !hasItems {
 		return len(deleted), err
 	}
 	more, err := s.deleteByItems(ctx, key, slices.Concat(ids, otherIDs(deleted, ids)))

@@ -38,7 +38,8 @@ func (s *Service) SkipReplaced(ctx context.Context, key string, found []message.
 		if err != nil {
 			return err
 		}
-		if holes = narrow(holes, skipped); len(holes) == 0 {
+		holes = narrow(holes, skipped)
+		if len(holes) == 0 {
 			break
 		}
 		skipped, err = s.skipTombstones(ctx, key, holes)
@@ -56,7 +57,8 @@ func narrow(holes []hole, prevs []int64) (remaining []hole) {
 		if !promise.LossesBesideVersions.IsKept() && prevs[i] < h.next.Prev {
 			prevs[i] = h.floor
 		}
-		if h.next.Prev = prevs[i]; prevs[i] > h.floor {
+		h.next.Prev = prevs[i]
+		if prevs[i] > h.floor {
 			remaining = append(remaining, h)
 		}
 	}

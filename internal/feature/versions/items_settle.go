@@ -86,7 +86,8 @@ func (w *settlement) settle(ctx context.Context, p plan) (removed int, err error
 	if err := w.saveRecords(ctx, &p); err != nil {
 		return 0, err
 	}
-	if slices.Sort(p.remove); len(p.remove) > 0 {
+	slices.Sort(p.remove)
+	if len(p.remove) > 0 {
 		removed, err = w.cfg.Remove(ctx, w.key, slices.Compact(p.remove)...)
 	}
 	if len(p.deleted) > 0 {

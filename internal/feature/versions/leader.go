@@ -46,7 +46,8 @@ func (w *worker) handlePage(ctx context.Context, p *jobs.Page) error {
 	var wanted []store.Item
 	for _, j := range p.Jobs {
 		age := w.service.cfg.Now().Sub(jobs.MessageIDs.Due(j.Name))
-		if j.Keep = age < maxJobAge; !j.Keep || !w.isVisited[j.Name] {
+		j.Keep = age < maxJobAge
+		if !j.Keep || !w.isVisited[j.Name] {
 			wanted = append(wanted, j.Item)
 		}
 		if age > recentAge {

@@ -49,7 +49,8 @@ func TestVersionsMatchTheModel(t *testing.T) {
 
 func openStore(t *testing.T, kind string, c *clock) store.Backend {
 	cfg, log := config.Default(), slog.New(slog.DiscardHandler)
-	switch cfg.Store, cfg.Data = kind, t.TempDir(); kind {
+	cfg.Store, cfg.Data = kind, t.TempDir()
+	switch kind {
 	case "redis":
 		cfg.RedisAddress = []string{server.StartRedis(t).Addr}
 	case "postgres":
@@ -120,7 +121,8 @@ func (m *model) run() {
 	m.store.late = nil
 	_, err := m.hub.Delete(m.t.Context(), m.key)
 	m.must(err)
-	if m.must(m.ForgetKeys(m.t.Context(), []string{m.key})); m.countItems("versions:key:"+m.key) > 0 {
+	m.must(m.ForgetKeys(m.t.Context(), []string{m.key}))
+	if m.countItems("versions:key:"+m.key) > 0 {
 		m.fail("the deleted key still has items")
 	}
 }
@@ -184,7 +186,8 @@ func (m *model) pushPlain() {
 		p.Expire = briefLifetime
 	}
 	calls, items := m.store.calls, m.countItems("versions:key:"+m.key)
-	if m.add(m.publish(p)[0], v); m.store.calls != calls || m.countItems("versions:key:"+m.key) > items {
+	m.add(m.publish(p)[0], v)
+	if m.store.calls != calls || m.countItems("versions:key:"+m.key) > items {
 		m.fail("a plain push has used the store for versions")
 	}
 }
@@ -203,8 +206,10 @@ func (m *model) replace() {
 	p, v := m.newReplacement()
 	once := p
 	once.IdemKey = fmt.Append(nil, len(m.all))
-	if m.add(m.publish(once)[0], v); m.rng.IntN(3) == 0 {
-		if m.add(m.publish(p)[0], v); !m.publish(once)[0].Duplicate {
+	m.add(m.publish(once)[0], v)
+	if m.rng.IntN(3) == 0 {
+		m.add(m.publish(p)[0], v)
+		if !m.publish(once)[0].Duplicate {
 			m.fail("the repeated push is no duplicate")
 		}
 		m.checkStored()
@@ -280,7 +285,8 @@ func (m *model) delete() {
 		m.end(lost, func(c version) bool { return c.series == v.series })
 	}
 	n, err := m.Delete(m.t.Context(), m.key, v.id)
-	if m.must(err); n != before-len(m.kept()) {
+	m.must(err)
+	if n != before-len(m.kept()) {
 		m.fail("deleting %d has removed %d messages", v.id, n)
 	}
 }
@@ -311,7 +317,8 @@ func (m *model) checkResume(after int64) {
 		if errors.Is(err, channel.ErrNotShort) {
 			continue
 		}
-		if m.must(err); (page.Gap || message.HasGap(page.Messages, after)) != want {
+		m.must(err)
+		if (page.Gap || message.HasGap(page.Messages, after)) != want {
 			m.fail("the page after %d is %+v, want a gap: %t", after, page, want)
 		}
 	}
@@ -319,7 +326,8 @@ func (m *model) checkResume(after int64) {
 
 func (m *model) checkCurrent(v version) {
 	got, err := m.Current(m.t.Context(), m.key, v.id)
-	if m.must(err); cmp.Or(got, new(message.Message)).ID != m.current(v).id {
+	m.must(err)
+	if cmp.Or(got, new(message.Message)).ID != m.current(v).id {
 		m.fail("Current(%d) = %v, want %v", v.id, got, m.current(v))
 	}
 }

@@ -62,7 +62,8 @@ func TestEditFailsIfItsMessageIsDeletedMeanwhile(t *testing.T) {
 	var err error
 	s.beforeAppend = func() { _, err = f.hub.Trim(t.Context(), f.key, 0, 0) }
 	r := f.publish(f.newPush(&message.Meta{First: id}), f.newPush(nil))
-	if f.must(err); !errors.Is(r[0].Err, message.ErrNoMessage) || !errors.Is(r[1].Err, message.ErrSkipped) || len(f.stored()) > 0 {
+	f.must(err)
+	if !errors.Is(r[0].Err, message.ErrNoMessage) || !errors.Is(r[1].Err, message.ErrSkipped) || len(f.stored()) > 0 {
 		t.Errorf("the receipts are %+v and the store has %v, want ErrNoMessage, ErrSkipped and nothing", r, f.stored())
 	}
 }
@@ -93,7 +94,8 @@ func TestResumeEndsAlthoughEveryReadIsOvertaken(t *testing.T) {
 	reads := 0
 	var replace func()
 	replace = func() {
-		if reads++; reads > 10 {
+		reads++
+		if reads > 10 {
 			t.Fatal("the resume keeps reading")
 		}
 		f.push(&message.Meta{Name: "a"})
@@ -101,7 +103,8 @@ func TestResumeEndsAlthoughEveryReadIsOvertaken(t *testing.T) {
 	}
 	replace()
 	page, err := f.hub.Resume(t.Context(), f.key, 0, true)
-	if f.must(err); page.Gap || !page.Last || len(page.Messages) != 1 {
+	f.must(err)
+	if page.Gap || !page.Last || len(page.Messages) != 1 {
 		t.Errorf("the page is %+v, want one version and no gap", page)
 	}
 }
@@ -112,7 +115,8 @@ func TestReplacingDuringAResumeCausesNoGap(t *testing.T) {
 		after, current := f.push(nil), f.push(&message.Meta{Name: "a"})
 		s.beforeRange = func() { current = f.push(&message.Meta{Name: "a"}) }
 		page, err := f.hub.Resume(t.Context(), f.key, after, true)
-		if f.must(err); page.Gap || len(page.Messages) != 1 || page.Messages[0].ID != current || page.Messages[0].Prev != after {
+		f.must(err)
+		if page.Gap || len(page.Messages) != 1 || page.Messages[0].ID != current || page.Messages[0].Prev != after {
 			t.Errorf("the page is %+v, want only the message %d, directly after %d", page, current, after)
 		}
 	})
@@ -164,7 +168,8 @@ func TestResumeSkipsManyVersionsInFewReads(t *testing.T) {
 			maxReads++
 		}
 		page, err := f.hub.Resume(t.Context(), f.key, 0, true)
-		if f.must(err); page.Gap || len(page.Messages) != 3 || f.store.calls-calls > maxReads {
+		f.must(err)
+		if page.Gap || len(page.Messages) != 3 || f.store.calls-calls > maxReads {
 			t.Errorf("the page is %+v after %d reads, want three messages after one read of each kind", page, f.store.calls-calls)
 		}
 	})

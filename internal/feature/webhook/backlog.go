@@ -71,7 +71,8 @@ func (b *backlog) search(id int64) (index int, isFound bool) {
 // dropThrough removes the events up to the given ID.
 func (b *backlog) dropThrough(id int64) {
 	i, _ := b.search(id + 1)
-	if b.events = b.events[i:]; len(b.events) == 0 {
+	b.events = b.events[i:]
+	if len(b.events) == 0 {
 		b.events = nil // Free the array.
 	}
 }

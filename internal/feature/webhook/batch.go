@@ -68,7 +68,8 @@ func (s *Sender) readBatch(ctx context.Context, after int64) (*batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		if b.addLoss(events.Removed, lost); len(b.events) >= limit {
+		b.addLoss(events.Removed, lost)
+		if len(b.events) >= limit {
 			break
 		}
 		b.add(&m, s.ahead)
@@ -90,7 +91,8 @@ func (b *batch) add(m *message.Message, ahead *overtaking) {
 		return
 	}
 	b.lastEvent = m.ID
-	if b.events = append(b.events, m.Payload); e.Type == events.TypeLost {
+	b.events = append(b.events, m.Payload)
+	if e.Type == events.TypeLost {
 		b.losses++
 	}
 }

@@ -95,7 +95,8 @@ func (s *Sender) overtake(ctx context.Context, endpoint Endpoint, next *batch) e
 		s.ahead.failures++
 		return fmt.Errorf("send urgent events ahead: %w", err)
 	}
-	if s.ahead.failures = 0; !hasMore {
+	s.ahead.failures = 0
+	if !hasMore {
 		s.ahead.due = time.Now().Add(overtakeInterval)
 	}
 	return nil
@@ -133,7 +134,8 @@ func (s *Sender) readEvents(ctx context.Context, from, to int64) ([]message.Mess
 func (s *Sender) limitToBatch(all []*waitingEvent) []*waitingEvent {
 	size := 0
 	for n, e := range all {
-		if size += int(e.bytes); n == maxBatchEvents || n > 0 && size > s.maxBytes {
+		size += int(e.bytes)
+		if n == maxBatchEvents || n > 0 && size > s.maxBytes {
 			return all[:n]
 		}
 	}

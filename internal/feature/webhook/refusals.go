@@ -57,13 +57,15 @@ func (s *Sender) noteFailure(b *batch, status int, cause error) error {
 	if !s.retry.isFor(b) {
 		s.retry = retry{after: b.after, last: b.last, losses: b.losses}
 	}
-	if s.retry.status = status; mayDependOnEvents(status) {
+	s.retry.status = status
+	if mayDependOnEvents(status) {
 		s.retry.refusals++
 	}
 	switch {
 	case len(b.events) > 1 && status == http.StatusRequestEntityTooLarge:
 		// Events that report a gap are not stored, so a lower limit alone may not split the batch.
-		if s.maxBytes = max(min(s.maxBytes, b.size())/2, 1); b.losses > 0 {
+		s.maxBytes = max(min(s.maxBytes, b.size())/2, 1)
+		if b.losses > 0 {
 			s.singlyUpTo = b.last
 		}
 	case len(b.events) > 1 && s.retry.refusals >= maxRefusals:

@@ -53,7 +53,8 @@ func (s *Sender) post(ctx context.Context, to Endpoint, b *batch) (status int, e
 	}
 	defer response.Body.Close()
 	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes) // Only the status matters.
-	if status = response.StatusCode; status/100 != 2 {
+	status = response.StatusCode
+	if status/100 != 2 {
 		return status, &refusal{status, outbound.RetryAfter(response.Header, maxWait)}
 	}
 	return status, nil

@@ -117,7 +117,8 @@ func (s *Sender) work(ctx context.Context) (pause time.Duration) {
 		return min(wait, pollInterval)
 	}
 	isIdle, err := s.sendNext(ctx, endpoint)
-	if s.emptyPolls++; !isIdle {
+	s.emptyPolls++
+	if !isIdle {
 		s.emptyPolls = 0
 	}
 	switch {
@@ -127,7 +128,8 @@ func (s *Sender) work(ctx context.Context) (pause time.Duration) {
 	case s.emptyPolls > idlePolls:
 		return idlePollInterval
 	default:
-		if s.noteSuccess(); isIdle {
+		s.noteSuccess()
+		if isIdle {
 			return pollInterval
 		}
 	}

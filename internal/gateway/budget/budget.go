@@ -111,7 +111,8 @@ func (l *Ledger) unlist(a *Account) {
 	moved := (*list)[last]
 	(*list)[a.index], moved.index = moved, a.index
 	(*list)[last] = nil
-	if *list = (*list)[:last]; last == 0 {
+	*list = (*list)[:last]
+	if last == 0 {
 		*list = nil
 		l.filled[a.kind][a.class/64] &^= 1 << (a.class % 64)
 	}
@@ -120,14 +121,16 @@ func (l *Ledger) unlist(a *Account) {
 
 // Hold adds a reference to s. The first reference adds the size of s to the total.
 func (l *Ledger) Hold(s *Shared) {
-	if s.refs++; s.refs == 1 {
+	s.refs++
+	if s.refs == 1 {
 		l.total += int64(s.Size)
 	}
 }
 
 // Release undoes one call of Hold.
 func (l *Ledger) Release(s *Shared) {
-	if s.refs--; s.refs == 0 {
+	s.refs--
+	if s.refs == 0 {
 		l.total -= int64(s.Size)
 	}
 }
@@ -187,7 +190,8 @@ func (l *Ledger) IDs() []uint32 {
 // Publish makes the current state visible to other goroutines, and reports whether the total has
 // changed since the last call.
 func (l *Ledger) Publish() (changed bool) {
-	if changed = l.publishedTotal.Load() != l.total; changed {
+	changed = l.publishedTotal.Load() != l.total
+	if changed {
 		l.publishedTotal.Store(l.total)
 	}
 	if l.publishedUnproven.Load() != l.unproven {

@@ -67,7 +67,8 @@ func TestLedgerMatchesModel(t *testing.T) {
 				if got := slices.Sorted(slices.Values(l.IDs())); !slices.Equal(got, ids) || l.Len() != len(ids) {
 					t.Fatalf("IDs() = %v and Len() = %d, want %v", got, l.Len(), ids)
 				}
-				if l.Publish(); l.PublishedTotal() != own[Proven]+own[Unproven] || l.PublishedUnproven() != own[Unproven] {
+				l.Publish()
+				if l.PublishedTotal() != own[Proven]+own[Unproven] || l.PublishedUnproven() != own[Unproven] {
 					t.Fatalf("the total is %d, of which %d are unproven; want %v by kind", l.PublishedTotal(), l.PublishedUnproven(), own)
 				}
 				for kind := range numKinds {
@@ -86,10 +87,12 @@ func TestSharedBufferCountsOnce(t *testing.T) {
 	s := &Shared{Size: 100}
 	l.Hold(s)
 	l.Hold(s)
-	if l.Release(s); l.Total() != 100 {
+	l.Release(s)
+	if l.Total() != 100 {
 		t.Errorf("Total() = %d while the buffer is held, want 100", l.Total())
 	}
-	if l.Release(s); l.Total() != 0 {
+	l.Release(s)
+	if l.Total() != 0 {
 		t.Errorf("Total() = %d after the last release, want 0", l.Total())
 	}
 }

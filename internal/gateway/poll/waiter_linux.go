@@ -47,7 +47,8 @@ func NewWaiter(epoll int) (*Waiter, error) {
 	}
 	w := &Waiter{inner: epoll, outer: outer, file: os.NewFile(uintptr(outer), "epoll")}
 	w.tryFunc = w.try
-	if w.raw, err = w.file.SyscallConn(); err == nil {
+	w.raw, err = w.file.SyscallConn()
+	if err == nil {
 		err = Control(outer, unix.EPOLL_CTL_ADD, epoll, unix.EpollEvent{Events: unix.EPOLLIN})
 	}
 	if err != nil {
@@ -70,7 +71,8 @@ func (w *Waiter) Wait(block bool) []unix.EpollEvent {
 		w.numEvents = Events(w.inner, w.events[:])
 	}
 	if w.busyCalls < muteAfter {
-		if w.busyCalls++; w.busyCalls == muteAfter {
+		w.busyCalls++
+		if w.busyCalls == muteAfter {
 			w.forward(0)
 		}
 	}
@@ -79,7 +81,8 @@ func (w *Waiter) Wait(block bool) []unix.EpollEvent {
 
 // try reports whether there are events. If there are none, the goroutine sleeps next.
 func (w *Waiter) try(uintptr) bool {
-	if w.numEvents = Events(w.inner, w.events[:]); w.numEvents > 0 {
+	w.numEvents = Events(w.inner, w.events[:])
+	if w.numEvents > 0 {
 		return true
 	}
 	if w.busyCalls == muteAfter {

@@ -156,7 +156,8 @@ func (d *directory) convertToTable(source *file, log []byte) error {
 	content, err := buildTable(log)
 	if err == nil && len(content) > 0 {
 		temp := d.path(t.name() + tempSuffix)
-		if err = d.create(temp, content); err == nil {
+		err = d.create(temp, content)
+		if err == nil {
 			err = d.fs.Rename(temp, d.path(t.name()))
 		}
 	}
@@ -195,7 +196,8 @@ func (d *directory) write(entries []byte) bool {
 		return false
 	}
 	d.isFailing = false
-	if last.size += int64(len(b)); last.size >= min(maxLogBytes, d.maxBytes/minFiles) {
+	last.size += int64(len(b))
+	if last.size >= min(maxLogBytes, d.maxBytes/minFiles) {
 		d.closeLog()
 	}
 	return true

@@ -173,7 +173,8 @@ func TestRecordsAreSmall(t *testing.T) {
 			t.Fatal(err)
 		}
 		bytesEach := len(table) / connections
-		if t.Logf("%s: %d bytes each", what, bytesEach); bytesEach > limit {
+		t.Logf("%s: %d bytes each", what, bytesEach)
+		if bytesEach > limit {
 			t.Errorf("a million %s are %d MB, want at most %d", what, bytesEach, limit)
 		}
 		if bytes.Equal(table, log) {

@@ -50,7 +50,8 @@ func (f *file) name() string {
 // version.
 func parseFileName(name string) (f file, ok bool) {
 	base, isValid := strings.CutPrefix(name, formatVersion+"-")
-	if base, f.isTable = strings.CutSuffix(base, tableSuffix); !f.isTable {
+	base, f.isTable = strings.CutSuffix(base, tableSuffix)
+	if !f.isTable {
 		base, ok = strings.CutSuffix(base, logSuffix)
 		isValid = isValid && ok
 	}

@@ -166,7 +166,8 @@ func (s *Store) add(e *entry) {
 		return
 	}
 	s.pending = e.append(s.pending)
-	if s.count++; s.count == 1 {
+	s.count++
+	if s.count == 1 {
 		s.notify()
 	}
 }
@@ -186,7 +187,8 @@ func (s *Store) notify() {
 func (s *Store) takeToken(now int64, isRead bool) bool {
 	const full = burstSeconds * maxEntriesPerSecond * 1000
 	s.tokens = min(s.tokens+max(now-s.refilledAt, 0)*maxEntriesPerSecond, full)
-	if s.refilledAt = now; s.tokens < 1000 || isRead && s.tokens < full/2 {
+	s.refilledAt = now
+	if s.tokens < 1000 || isRead && s.tokens < full/2 {
 		return false
 	}
 	s.tokens -= 1000

@@ -148,7 +148,8 @@ func TestBeginAndEndAreRecorded(t *testing.T) {
 			s.Begin(&records.Connection{ID: 9, Address: addrIPv6, Protocol: "tcp"}, &records.Subscription{Key: "a", Resumed: true})
 			wantRecords(t, "records of three connections", s.query("a"), third, second, first)
 			wantRecords(t, "records of another key", s.query("b"))
-			if s.close(); dir == "" {
+			s.close()
+			if dir == "" {
 				return
 			}
 			second.KilledBefore = c.advance(time.Minute)
@@ -350,7 +351,8 @@ func TestRecordsAreDroppedAboveRateLimitOrOnFullDisk(t *testing.T) {
 		t.Errorf("with a full disk %d records are written, %d dropped, and the log says %s", s.Stats.Written.Load(), s.Stats.Dropped.Load(), s.log)
 	}
 	disk.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 100, TotalBytes: 1000})
-	if report(s, 10); s.Stats.Written.Load() != 10 {
+	report(s, 10)
+	if s.Stats.Written.Load() != 10 {
 		t.Errorf("with free space again, %d of 10 records are written", s.Stats.Written.Load())
 	}
 }

@@ -44,7 +44,8 @@ func TestNextExceptSkipsTheOtherSet(t *testing.T) {
 		var all, skipped Set
 		var got, want []uint32
 		for _, i := range rapid.SliceOfDistinct(rapid.Uint32Range(1, 3*blockSize), rapid.ID).Draw(t, "members") {
-			if all.Add(i); rapid.Bool().Draw(t, "skipped") {
+			all.Add(i)
+			if rapid.Bool().Draw(t, "skipped") {
 				skipped.Add(i)
 			} else {
 				want = append(want, i)
@@ -53,7 +54,8 @@ func TestNextExceptSkipsTheOtherSet(t *testing.T) {
 		for i := all.NextExcept(1, &skipped); i != 0; i = all.NextExcept(i+1, &skipped) {
 			got = append(got, i)
 		}
-		if slices.Sort(want); !slices.Equal(got, want) {
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
 			t.Fatalf("NextExcept visits %v, want %v", got, want)
 		}
 	})

@@ -58,7 +58,8 @@ func (s *Slab[T]) Alloc() uint32 {
 func (s *Slab[T]) Free(i uint32) {
 	s.free.Add(i)
 	chunk := i / ChunkSize
-	if s.used[chunk]--; s.used[chunk] > 0 {
+	s.used[chunk]--
+	if s.used[chunk] > 0 {
 		return
 	}
 	if s.used[s.empty] == 0 && s.empty != chunk {

@@ -46,7 +46,8 @@ func (r *recordTracker) advance(b []byte) {
 		}
 		n := copy(r.header[r.headerBytes:], b)
 		b = b[n:]
-		if r.headerBytes += uint8(n); r.headerBytes == headerSize {
+		r.headerBytes += uint8(n)
+		if r.headerBytes == headerSize {
 			r.headerBytes, r.left = 0, binary.BigEndian.Uint16(r.header[3:])
 		}
 	}

@@ -38,7 +38,8 @@ func TestCopyStopsAtRecordBoundaries(t *testing.T) {
 				}
 			}
 			advanced.advance(src[:n])
-			if at += n; copied != advanced {
+			at += n
+			if copied != advanced {
 				t.Fatalf("at %d: %+v after advance, %+v after copyNext", at, advanced, copied)
 			}
 		}

@@ -43,7 +43,8 @@ func (t *transport) Read(p []byte) (n int, err error) {
 		return 0, ErrNoInput
 	}
 	n = t.records.copyNext(p, t.unread)
-	if t.unread = t.unread[n:]; len(t.unread) == 0 {
+	t.unread = t.unread[n:]
+	if len(t.unread) == 0 {
 		t.unread = nil
 	}
 	return n, nil

@@ -60,13 +60,15 @@ func parseCondition(text string) (n Node, err error) {
 		return n, errBackslash
 	}
 	name, comparison, operand := cutSign(text)
-	if n.Cmp = comparison; comparison == "" {
+	n.Cmp = comparison
+	if comparison == "" {
 		n.Cmp = "ex"
 		if rest, isNegated := strings.CutPrefix(strings.TrimLeft(name, " "), "!"); isNegated {
 			n.Cmp, name = "nex", rest
 		}
 	}
-	switch n.Key = unescape(name); {
+	n.Key = unescape(name)
+	switch {
 	case n.Key == "":
 		return n, errNoName
 	case indexUnescaped(name, "!") >= 0, indexUnescaped(operand, "=<>") >= 0:
@@ -115,7 +117,8 @@ func (n *Node) setOperand(text string) error {
 		n.Vals = values
 		return nil
 	}
-	if n.Val = values[0]; len(values) > 1 {
+	n.Val = values[0]
+	if len(values) > 1 {
 		return errList
 	}
 	if _, isNumber := parseDecimal(n.Val); k >= greater && !isNumber {
@@ -147,7 +150,8 @@ func unescape(text string) string {
 		if isEscaped {
 			i++
 		}
-		if out = append(out, text[i]); isEscaped || text[i] != ' ' {
+		out = append(out, text[i])
+		if isEscaped || text[i] != ' ' {
 			end = len(out)
 		}
 	}

@@ -100,7 +100,8 @@ func New(root *Node) (*Filter, error) {
 
 // compile checks n, which is at the given level of the tree, and adds it to the totals.
 func (t *totals) compile(n *Node, level int) (term, error) {
-	switch t.nodes++; {
+	t.nodes++
+	switch {
 	case t.nodes > MaxNodes:
 		return term{}, fmt.Errorf("the filter has more than %d comparisons and operators", MaxNodes)
 	case level > MaxDepth:

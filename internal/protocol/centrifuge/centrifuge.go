@@ -135,7 +135,8 @@ func (c *client) parseNext(in []byte) (cmd command, n int, err error) {
 	}
 	line, _, _ := bytes.Cut(in, []byte("\n"))
 	n = min(len(line)+1, len(in))
-	if line = bytes.TrimSpace(line); len(line) > 0 && string(line) != "{}" { // Most commands are pongs.
+	line = bytes.TrimSpace(line)
+	if len(line) > 0 && string(line) != "{}" { // Most commands are pongs.
 		err = json.Unmarshal(line, &cmd)
 	}
 	return cmd, n, err

@@ -51,7 +51,8 @@ func (d deltaFormat) appendData(dst []byte, base, m *message.Message) (_ []byte,
 	if base != nil {
 		data = d.patches.get(d.format, base, m)
 	}
-	if isPatch = data != nil; !isPatch {
+	isPatch = data != nil
+	if !isPatch {
 		data = d.content(m)
 	}
 	if d.isProtobuf() {

@@ -40,7 +40,8 @@ func FuzzJSONDeltas(f *testing.F) {
 			} else {
 				held = data
 			}
-			if base = m; err != nil || string(held) != string(m.AppendMsg(nil)) || strings.ContainsAny(string(line[:len(line)-1]), "\n\u2028") {
+			base = m
+			if err != nil || string(held) != string(m.AppendMsg(nil)) || strings.ContainsAny(string(line[:len(line)-1]), "\n\u2028") {
 				t.Fatalf("%q gives %q, %v; want one line that gives %q", line, held, err, m.AppendMsg(nil))
 			}
 		}

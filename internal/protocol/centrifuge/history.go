@@ -147,7 +147,8 @@ func newHistoryResult(last int64) *HistoryResult {
 func (h *HistoryResult) add(f format, messages []message.Message, maxBytes int) (left int, fits bool) {
 	for i := range messages {
 		pub := f.publication(&messages[i])
-		if maxBytes -= len(pub.Data) + metaSize(messages[i].Meta) + messageEnvelope; maxBytes < 0 && len(h.Publications) > 0 {
+		maxBytes -= len(pub.Data) + metaSize(messages[i].Meta) + messageEnvelope
+		if maxBytes < 0 && len(h.Publications) > 0 {
 			return maxBytes, false
 		}
 		h.Publications = append(h.Publications, pub)
@@ -169,7 +170,8 @@ func (p *Protocol) readHistory(ctx context.Context, r *HistoryRequest, f format,
 		if err != nil || len(messages) == 0 {
 			return result, true, err
 		}
-		if maxBytes, fits = result.add(f, messages, maxBytes); !fits {
+		maxBytes, fits = result.add(f, messages, maxBytes)
+		if !fits {
 			return nil, false, nil
 		}
 		result.Gap = result.Gap || r.hasGap(messages, from)

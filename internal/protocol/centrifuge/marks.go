@@ -114,7 +114,8 @@ func encodeInbox(page *inbox.Page, maxBytes int, isBrief bool) []byte {
 	rows := make([]row, 0, len(page.Messages))
 	for i, m := range page.Messages {
 		pub := frameJSON.publication(&m.Message)
-		if maxBytes -= len(pub.Data) + metaSize(m.Meta) + messageEnvelope + flagsEnvelope; maxBytes < 0 && i > 0 {
+		maxBytes -= len(pub.Data) + metaSize(m.Meta) + messageEnvelope + flagsEnvelope
+		if maxBytes < 0 && i > 0 {
 			page.Truncate(i)
 			break
 		}

@@ -34,7 +34,8 @@ func readMembers(ctx context.Context, members clients.Members, f format, maxByte
 	result := &presenceResult{make(map[string]*ClientInfo, len(list))}
 	for i := range list {
 		m := &list[i]
-		if maxBytes -= memberEnvelope + len(m.User) + 2*len(m.Client) + len(m.Info) + len(m.KeyInfo); maxBytes < 0 {
+		maxBytes -= memberEnvelope + len(m.User) + 2*len(m.Client) + len(m.Info) + len(m.KeyInfo)
+		if maxBytes < 0 {
 			return nil, clients.ErrTooManyMembers
 		}
 		result.Presence[m.Client] = f.clientInfo(m)

@@ -26,7 +26,8 @@ func forEachField(b []byte, f func(field int, number uint64, data []byte) error)
 		var data []byte
 		switch tag & 7 {
 		case 0:
-			if number, n = binary.Uvarint(b); n <= 0 {
+			number, n = binary.Uvarint(b)
+			if n <= 0 {
 				return errProtobuf
 			}
 		case 1:

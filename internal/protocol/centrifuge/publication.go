@@ -71,7 +71,8 @@ func (f format) publicationWith(data []byte, m *message.Message) Publication {
 		p.FirstID = message.FormatID(m.Meta.First)
 	}
 	if m.Meta != nil {
-		if p.Tags = m.Meta.Tags; m.Meta.Sender != nil {
+		p.Tags = m.Meta.Tags
+		if m.Meta.Sender != nil {
 			p.Info = f.clientInfo(m.Meta.Sender)
 		}
 	}

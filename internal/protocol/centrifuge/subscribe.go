@@ -184,7 +184,8 @@ func (f format) appendSubscribePush(dst []byte, j *gateway.Join, r *subscribeRes
 		if j.Missed[i].IsControl() {
 			continue
 		}
-		if dst = f.Append(dst, j.Key, &j.Missed[i]); f == frameJSON {
+		dst = f.Append(dst, j.Key, &j.Missed[i])
+		if f == frameJSON {
 			dst = append(dst, '\n')
 		}
 	}

@@ -68,7 +68,8 @@ func parseCreate(h http.Header, writerTimeout time.Duration) (c streams.Create, 
 			return c, badHeader("%s is %.50q; it must be a number of seconds from 0 to %d, or a duration such as 30s", headerWriterTimeout, text, int64(maxSeconds))
 		}
 	}
-	if c.Fork, err = parseFork(h); c.Fork == nil {
+	c.Fork, err = parseFork(h)
+	if c.Fork == nil {
 		c.ContentType = cmp.Or(c.ContentType, "application/octet-stream")
 	}
 	return c, cmp.Or(err, checkContentType(c.ContentType), parseExpiry(h, &c.Settings))
@@ -89,7 +90,8 @@ func parseExpiry(h http.Header, s *streams.Settings) (err error) {
 		s.HasTTL = true
 		s.TTL, err = parseSeconds(headerTTL, ttl)
 	case at != "":
-		if s.ExpiresAt, err = timetext.ParseTime(at); err != nil || s.ExpiresAt.Unix() <= 0 {
+		s.ExpiresAt, err = timetext.ParseTime(at)
+		if err != nil || s.ExpiresAt.Unix() <= 0 {
 			return badHeader("%s is %.50q; it must be a time after 1970 in RFC 3339, such as 2030-01-31T12:00:00Z", headerExpiresAt, at)
 		}
 	}
@@ -108,13 +110,15 @@ func parseFork(h http.Header) (_ *streams.Fork, err error) {
 	// A proxy may serve the streams below a longer path.
 	_, encoded, _ := strings.Cut(source, pathPrefix)
 	f := new(streams.Fork)
-	if f.Source, err = url.PathUnescape(encoded); err != nil || f.Source == "" {
+	f.Source, err = url.PathUnescape(encoded)
+	if err != nil || f.Source == "" {
 		return nil, badHeader("%s is %.50q; it must be the path of a stream, such as %sKEY", headerForkedFrom, source, pathPrefix)
 	}
 	if f.Offset, err = parseOffset(headerForkOffset, cmp.Or(offset, "now")); err != nil {
 		return nil, err
 	}
-	if f.SubOffset, err = parseNumber(headerForkSubOffset, cmp.Or(subOffset, "0"), maxNumber); f.SubOffset > 0 && offset == "" {
+	f.SubOffset, err = parseNumber(headerForkSubOffset, cmp.Or(subOffset, "0"), maxNumber)
+	if f.SubOffset > 0 && offset == "" {
 		err = badHeader("%s needs %s", headerForkSubOffset, headerForkOffset)
 	}
 	return f, err
@@ -136,7 +140,8 @@ func parseAppend(h appendHeaders, body []byte) (a streams.Append, err error) {
 	case h.contentType == "":
 		err = badHeader("Content-Type is missing; send the type of the stream")
 	case settings.IsJSON():
-		if err = checkJSON(body); err == nil && len(jsonValues(body)) == 0 {
+		err = checkJSON(body)
+		if err == nil && len(jsonValues(body)) == 0 {
 			err = web.BadBody("the body is an empty array, which appends nothing; to append an empty array, send [[]]")
 		}
 	}
@@ -151,7 +156,8 @@ func parseProducer(h *appendHeaders) (p streams.Producer, err error) {
 		return p, badHeader("send all of %s, %s and %s, or none of them", headerProducerID, headerProducerEpoch, headerProducerSeq)
 	}
 	p.ID = h.producerID
-	if p.Epoch, err = parseNumber(headerProducerEpoch, h.producerEpoch, maxNumber); err == nil {
+	p.Epoch, err = parseNumber(headerProducerEpoch, h.producerEpoch, maxNumber)
+	if err == nil {
 		p.Seq, err = parseNumber(headerProducerSeq, h.producerSeq, maxNumber)
 	}
 	return p, err
@@ -172,7 +178,8 @@ func checkJSON(body []byte) error {
 // jsonValues returns the values of a valid JSON payload, separated by commas. An array stands for
 // its elements.
 func jsonValues(payload []byte) []byte {
-	if payload = bytes.TrimSpace(payload); len(payload) > 1 && payload[0] == '[' {
+	payload = bytes.TrimSpace(payload)
+	if len(payload) > 1 && payload[0] == '[' {
 		return bytes.TrimSpace(payload[1 : len(payload)-1])
 	}
 	return payload

@@ -85,7 +85,8 @@ func (s *Server) readWith(r *request, q query, read readFunc, largest int) error
 	if q.live == liveSSE {
 		return s.sendEvents(r, q, &page, body, isEmpty, release)
 	}
-	if release(); q.live == liveLongPoll && isEmpty && !page.IsClosed() {
+	release()
+	if q.live == liveLongPoll && isEmpty && !page.IsClosed() {
 		return s.longPoll(r, q, &page)
 	}
 	s.sendPage(r, q, &page, body, isEmpty)
@@ -131,7 +132,8 @@ func positionAfter(page *streams.Page) position {
 
 // setHeaders sets the headers of a read. A cursor of 0 is not sent.
 func (p position) setHeaders(h headerSetter, cursor int64) {
-	if setEnd(h, p.offset, p.ending); p.isUpToDate {
+	setEnd(h, p.offset, p.ending)
+	if p.isUpToDate {
 		h.Set(headerUpToDate, "true")
 	}
 	if cursor != 0 && p.ending == streams.Open {
@@ -151,7 +153,8 @@ func (s *Server) sendPage(r *request, q query, page *streams.Page, body []byte, 
 	if q.live != "" {
 		cursor = nextCursor(q.cursor, s.cfg.Now())
 	}
-	if at.setHeaders(h, cursor); q.live != "" && isEmpty {
+	at.setHeaders(h, cursor)
+	if q.live != "" && isEmpty {
 		r.w.WriteHeader(http.StatusNoContent)
 		return
 	}

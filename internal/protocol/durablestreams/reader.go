@@ -149,7 +149,8 @@ func (live) AppendPrefix(dst []byte, s gateway.Session, m *message.Message) []by
 	if rd.isDone {
 		return dst
 	}
-	if dst = rd.appendMessage(dst, m); rd.isDone {
+	dst = rd.appendMessage(dst, m)
+	if rd.isDone {
 		s.DoLater(rd.finish)
 	}
 	return dst
@@ -205,7 +206,8 @@ func (rd *reader) end(s gateway.Session, do *gateway.Step, e *web.Error) {
 
 // finish ends the subscription of a complete response.
 func (rd *reader) finish(s gateway.Session, do *gateway.Step) {
-	if s.UnsubscribeAll(); rd.mustClose {
+	s.UnsubscribeAll()
+	if rd.mustClose {
 		do.Close = responseEnded
 		return
 	}
@@ -216,7 +218,8 @@ func (rd *reader) finish(s gateway.Session, do *gateway.Step) {
 // response is complete is discarded, and the client learns that from the end of the connection.
 func (live) Read(s gateway.Session, in []byte, do *gateway.Step) (used int) {
 	rd := s.State().(*reader)
-	if do.HandOver = rd.isDone && !rd.mustClose; do.HandOver {
+	do.HandOver = rd.isDone && !rd.mustClose
+	if do.HandOver {
 		return 0
 	}
 	rd.mustClose = true
@@ -265,7 +268,8 @@ func (l live) checkIfIdle(s gateway.Session, rd *reader) {
 	if !rd.isActive && !rd.isQueued {
 		rd.isQueued = true
 		s.DoLater(func(s gateway.Session, do *gateway.Step) {
-			if rd.isQueued = false; !rd.isDone {
+			rd.isQueued = false
+			if !rd.isDone {
 				l.check(s, rd, do, false)
 			}
 		})

@@ -40,7 +40,8 @@ func (s *Server) create(r *request) error {
 	h.Set("Content-Type", result.ContentType)
 	h.Set("Content-Length", "0")
 	setEnd(h, result.Tail, result.Ending)
-	if r.w.WriteHeader(status); !result.IsClosed() && r.ContentLength >= 0 && r.ContentLength <= maxBodyBeforeTakeBack {
+	r.w.WriteHeader(status)
+	if !result.IsClosed() && r.ContentLength >= 0 && r.ContentLength <= maxBodyBeforeTakeBack {
 		// Appends usually follow on the same connection, and an event loop serves them faster.
 		r.listener.TakeBack(r.w, r.Request)
 	}
@@ -124,7 +125,8 @@ func (a appendSummary) respond(h headerSetter, result *streams.Result, err error
 	if err != nil {
 		return 0, appendError(err, result, a.producerSeq)
 	}
-	if setEnd(h, result.Tail, result.Ending); !a.hasProducer {
+	setEnd(h, result.Tail, result.Ending)
+	if !a.hasProducer {
 		return http.StatusNoContent, nil
 	}
 	h.Set(headerProducerEpoch, formatInt(result.Producer.Epoch))

@@ -216,7 +216,8 @@ func extendDeadline(s gateway.Session) {
 // readStream handles the input of a TCP subscriber: either a series of heartbeats and line endings,
 // or one receipt. It closes the connection on any other input.
 func (p Protocol) readStream(s gateway.Session, in []byte, do *gateway.Step) (used int) {
-	if used = len(in) - len(bytes.TrimLeft(in, "h\r\n")); used > 0 {
+	used = len(in) - len(bytes.TrimLeft(in, "h\r\n"))
+	if used > 0 {
 		p.answerHeartbeats(s, bytes.Count(in[:used], []byte("h")), do)
 		return used
 	}

@@ -121,7 +121,8 @@ func (a *API) terminate(c *apiCall) (web.Action, error) {
 	return web.Action{Audit: audit, Respond: func(ctx context.Context) (any, error) {
 		closed, err := a.Users.Disconnect(ctx, which)
 		// The libraries look only at the status, so an incomplete result must be an error.
-		if audit.Result = closed; err == nil && len(closed.Missing) > 0 {
+		audit.Result = closed
+		if err == nil && len(closed.Missing) > 0 {
 			return nil, unavailable("the user may still be connected to these nodes, which have not answered: " + strings.Join(closed.Missing, ", "))
 		}
 		return struct{}{}, explainClusterError(err)

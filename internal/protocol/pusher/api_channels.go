@@ -93,7 +93,8 @@ func (a *API) describeChannel(c *apiCall) (web.Action, error) {
 			return nil, explainClusterError(err)
 		}
 		info := wanted.describe(c.app, found[0])
-		if info[occupied] = found[0].Subscribers > 0; slices.Contains(wanted, cachedEvent) {
+		info[occupied] = found[0].Subscribers > 0
+		if slices.Contains(wanted, cachedEvent) {
 			info[cachedEvent], err = a.readCache(ctx, key)
 		}
 		return peers.WithMissing(info, missing), err

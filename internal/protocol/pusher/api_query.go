@@ -32,7 +32,8 @@ func parseQuery(raw string) (query, error) {
 		rawName, rawValue, _ := strings.Cut(pair, "=")
 		name, nameErr := url.QueryUnescape(rawName)
 		value, valueErr := url.QueryUnescape(rawValue)
-		switch name = strings.ToLower(name); {
+		name = strings.ToLower(name)
+		switch {
 		case nameErr != nil || valueErr != nil:
 			return nil, fmt.Errorf("the parameter %.64q has a %% that two hexadecimal digits do not follow", rawName)
 		case slices.ContainsFunc(q, func(p parameter) bool { return p.name == name }):
@@ -117,7 +118,8 @@ func (q query) verify(app *App, method, path string) error {
 func (q query) checkBody(body []byte) error {
 	signed, sum := q.get("body_md5"), md5.Sum(body)
 	var actual [2 * md5.Size]byte
-	switch hex.Encode(actual[:], sum[:]); {
+	hex.Encode(actual[:], sum[:])
+	switch {
 	case signed == "" && len(body) > 0:
 		return errors.New("the query has no body_md5, so the body is not signed")
 	case signed != "" && !strings.EqualFold(signed, string(actual[:])):

@@ -43,7 +43,8 @@ func (a *API) trigger(c *apiCall) (action web.Action, err error) {
 	if err != nil {
 		return action, err
 	}
-	if action.Pushes, err = t.appendPushes(nil, c); err != nil || len(wanted) == 0 {
+	action.Pushes, err = t.appendPushes(nil, c)
+	if err != nil || len(wanted) == 0 {
 		return action, err
 	}
 	action.Respond = a.respondWithInfo(c.app, action.Pushes, wanted)
@@ -77,7 +78,8 @@ func (a *API) triggerBatch(c *apiCall) (action web.Action, err error) {
 	wanted := make([]attributes, len(body.Batch))
 	for i, t := range body.Batch {
 		t.Channels = []string{t.Channel}
-		if wanted[i], err = parseAttributes(t.Info, userCount, subscriptionCount); err == nil {
+		wanted[i], err = parseAttributes(t.Info, userCount, subscriptionCount)
+		if err == nil {
 			action.Pushes, err = t.appendPushes(action.Pushes, c)
 		}
 		if err != nil {

@@ -128,7 +128,8 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	case r.Event == "gopush:resume":
 		c.resume(s, r.Data, do)
 	case strings.HasPrefix(r.Event, clientPrefix):
-		if p.sendClientEvent(s, c, &r, do); do.Later {
+		p.sendClientEvent(s, c, &r, do)
+		if do.Later {
 			return 0 // No input is consumed, so the gateway passes the event again.
 		}
 	default:

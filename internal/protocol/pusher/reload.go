@@ -29,7 +29,8 @@ func (c *client) follow(apps *Apps) (stays bool) {
 	}
 	appKey := old.Credentials[c.keyIndex].Key
 	if app == nil || app.indexOfKey(appKey) < 0 {
-		if c.closeCode = codeUnknownApp; apps.ByAppKey(appKey) != nil {
+		c.closeCode = codeUnknownApp
+		if apps.ByAppKey(appKey) != nil {
 			c.closeCode = codeBackOff // The key now belongs to an app with another ID.
 		}
 		return false

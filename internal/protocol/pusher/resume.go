@@ -61,7 +61,8 @@ func (c *client) resume(s gateway.Session, data text, do *gateway.Step) {
 		do.Reply = appendError(do.Reply, noCode, "cannot resume from IDs: %v", err)
 		return
 	}
-	if c.resumed = r; len(r.after) > 0 {
+	c.resumed = r
+	if len(r.after) > 0 {
 		r.memory = s.Defer(size)
 	}
 	c.ForgetDevice() // The client keeps its positions itself.
@@ -81,7 +82,8 @@ func parseResumption(data text) (r *resumption, size int, err error) {
 		if r.after[channel], err = message.ParseWholeID(string(id)); err != nil {
 			return nil, 0, fmt.Errorf("the channel %.200q: %w", channel, err)
 		}
-		if size += len(channel) + resumeOverhead; size > maxResumeBytes {
+		size += len(channel) + resumeOverhead
+		if size > maxResumeBytes {
 			return nil, 0, fmt.Errorf("%d channels are too many", len(request.IDs))
 		}
 	}
@@ -100,7 +102,8 @@ func (r *resumption) take(channel string) (after int64, ok bool) {
 		return 0, false
 	}
 	after, ok = r.after[channel]
-	if delete(r.after, channel); ok && len(r.after) == 0 {
+	delete(r.after, channel)
+	if ok && len(r.after) == 0 {
 		r.after = nil
 		r.memory.Finish(func(gateway.Session, *gateway.Step) {})
 	}

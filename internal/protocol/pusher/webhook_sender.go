@@ -133,7 +133,8 @@ func (s *webhookSender) choose(page []store.Item, readAt time.Time) (batch []sto
 		}
 		switch h, isHeld := s.held[channel]; {
 		case !isHeld:
-			if size += len(it.Value); len(batch) == s.limit || size > maxWebhookBytes && len(batch) > 0 {
+			size += len(it.Value)
+			if len(batch) == s.limit || size > maxWebhookBytes && len(batch) > 0 {
 				return batch
 			}
 			batch = append(batch, it)
@@ -158,7 +159,8 @@ func (s *webhookSender) send(ctx context.Context, app *App, batch []store.Item) 
 	if err == nil {
 		s.delivered.Add(int64(len(batch)))
 		s.attempts, s.limit = 0, min(2*s.limit, maxWebhookEvents)
-		if delete(s.held, channel); len(s.held) == 0 {
+		delete(s.held, channel)
+		if len(s.held) == 0 {
 			s.setFailure(nil)
 		}
 		return s.queue.delete(ctx, batch)

@@ -114,7 +114,8 @@ func TestRefusedEventHoldsUpOnlyItsChannel(t *testing.T) {
 			}
 			time.Sleep(webhookRetryTime)
 			r.run(30 * time.Second)
-			if r.expect(held...); r.dropped.Load() != int64(badChannels) || r.Err() != nil {
+			r.expect(held...)
+			if r.dropped.Load() != int64(badChannels) || r.Err() != nil {
 				r.t.Errorf("%d events were given up, want %d, and Err() = %v", r.dropped.Load(), badChannels, r.Err())
 			}
 		})
@@ -128,7 +129,8 @@ func TestBackendThatIsDownIsNotFlooded(t *testing.T) {
 			for i := range 200 {
 				r.say(app, fmt.Sprint(i), "text")
 			}
-			if r.run(30 * time.Second); r.requests > maxRequests {
+			r.run(30 * time.Second)
+			if r.requests > maxRequests {
 				r.t.Errorf("with the status %d, the backend got %d requests in 30 s, want at most %d", status, r.requests, maxRequests)
 			}
 			r.refuse("nothing", status)
@@ -180,7 +182,8 @@ func TestAppsDoNotShareTheLimitsOfWebhooks(t *testing.T) {
 		}
 		before := r.dropped.Load()
 		r.Counted(app.KeyOf("a"), 1)
-		if r.say(app, "private-a", "text"); r.dropped.Load() != before {
+		r.say(app, "private-a", "text")
+		if r.dropped.Load() != before {
 			r.t.Error("the events of another app have caused drops")
 		}
 	})

@@ -95,7 +95,8 @@ func (*Protocol) Name(bool) string { return "redis" }
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	c, _ := s.State().(*client)
 	if c == nil {
-		if c = p.newClient(s, do); c == nil {
+		c = p.newClient(s, do)
+		if c == nil {
 			return len(in)
 		}
 	}
@@ -116,7 +117,8 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		return 0
 	}
 	if pipeline := p.server.NewPipeline(c.Session, &sc.session, args, n); pipeline != nil {
-		if fillPipeline(pipeline, in[n:], requestLimits(s), s.Kind() == gateway.Admin); pipeline.MustRun() {
+		fillPipeline(pipeline, in[n:], requestLimits(s), s.Kind() == gateway.Admin)
+		if pipeline.MustRun() {
 			p.runPipeline(c, pipeline, do)
 			return 0
 		}
@@ -223,7 +225,8 @@ func (p *Protocol) parseRequest(s gateway.Session, sc *scratch, in []byte, do *g
 		return nil, 0
 	}
 	args, n, err := resp.ParseRequest(sc.args[:0], in, limits, s.Kind() == gateway.Admin)
-	if sc.args = args; cap(args) > maxSpareArgs {
+	sc.args = args
+	if cap(args) > maxSpareArgs {
 		sc.args = nil
 	}
 	switch {

@@ -25,7 +25,8 @@ func (p *Protocol) applyStep(s gateway.Session, c *client, sc *scratch, do *gate
 		do.Close = gateway.PeerClosed
 	case command.Push:
 		sc.push[0] = step.Push
-		if do.Push = sc.push[:]; !step.Mute {
+		do.Push = sc.push[:]
+		if !step.Mute {
 			do.Answer = step.Answer
 		}
 	case command.Work, command.Check:
@@ -90,7 +91,8 @@ func (p *Protocol) scheduleAsk(s gateway.Session, c *client, step *command.Step,
 		return dst, func(s gateway.Session) {
 			user := s.User()
 			then(c.Session)
-			if p.renewPasses(s, c); s.User() != user && p.hasRevokedSubscription(s, c) {
+			p.renewPasses(s, c)
+			if s.User() != user && p.hasRevokedSubscription(s, c) {
 				s.Disconnect()
 			}
 		}
@@ -101,7 +103,8 @@ func (p *Protocol) scheduleAsk(s gateway.Session, c *client, step *command.Step,
 // subscription then lasts as long as that token is valid, instead of ending with an older token. It
 // also gives the connection the user that the tokens name.
 func (p *Protocol) renewPasses(s gateway.Session, c *client) {
-	if s.SetIdentity(c.Identity()); !c.UsesTokens() {
+	s.SetIdentity(c.Identity())
+	if !c.UsesTokens() {
 		return
 	}
 	for _, key := range s.Names(gateway.Live | gateway.Shard) {

@@ -117,7 +117,8 @@ func sendEnd(w http.ResponseWriter, joins []gateway.Join, refusal *gateway.Refus
 func requestedPositions(joins []gateway.Join) []int64 {
 	positions := make([]int64, len(joins))
 	for i := range joins {
-		if positions[i] = joins[i].After; joins[i].WantsPosition() {
+		positions[i] = joins[i].After
+		if joins[i].WantsPosition() {
 			positions[i] = savedPosition
 		}
 	}

@@ -185,7 +185,8 @@ func (p protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []
 	st := s.State().(*stream)
 	var newPositions []int64
 	if _, ok := st.unreported[gap.Key]; ok {
-		if delete(st.unreported, gap.Key); len(st.unreported) == 0 {
+		delete(st.unreported, gap.Key)
+		if len(st.unreported) == 0 {
 			st.unreported = nil
 		}
 		newPositions = st.currentPositions(s)

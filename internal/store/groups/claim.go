@@ -109,7 +109,8 @@ func (c *claimer) claimEntry(id int64) error {
 	if c.JustID {
 		m = &message.Message{Key: c.Key, ID: id}
 	}
-	if c.isFull = c.MaxBytes > 0 && c.bytes > 0 && c.bytes+m.Size() > c.MaxBytes; c.isFull {
+	c.isFull = c.MaxBytes > 0 && c.bytes > 0 && c.bytes+m.Size() > c.MaxBytes
+	if c.isFull {
 		return nil
 	}
 	c.claimed, c.bytes = append(c.claimed, *m), c.bytes+m.Size()

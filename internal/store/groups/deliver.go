@@ -87,7 +87,8 @@ func (r Rules) ReadPending(ctx context.Context, key, group, consumer string, aft
 			if count > 0 && len(found) == count || maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 				break
 			}
-			if found = append(found, d); !d.Missing {
+			found = append(found, d)
+			if !d.Missing {
 				p.Delivered, p.Count = g.Now, p.Count+1
 				redelivered = append(redelivered, p)
 			}

@@ -20,7 +20,8 @@ import (
 type failingTx struct{ calls, failAt int }
 
 func (tx *failingTx) call() error {
-	if tx.calls++; tx.calls == tx.failAt {
+	tx.calls++
+	if tx.calls == tx.failAt {
 		return store.ErrUnavailable
 	}
 	return nil

@@ -98,7 +98,8 @@ func (g *Group) dropOrphans(limit int) error {
 		if m != nil {
 			continue
 		}
-		if ids = append(ids, p.ID); len(ids) == limit {
+		ids = append(ids, p.ID)
+		if len(ids) == limit {
 			break
 		}
 	}

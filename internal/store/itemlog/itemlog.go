@@ -62,7 +62,8 @@ func (f *Follower) CatchUp(ctx context.Context, maxAge, timeout time.Duration, r
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		err := f.readUnlessSince(ctx, since, read)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return err
 		}
 	}

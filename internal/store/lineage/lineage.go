@@ -94,7 +94,8 @@ type series struct {
 func readSeries(r Reader, next *message.Message) series {
 	x := series{hash: hashOf(store.SeriesOf(next))}
 	row := r.Row(seriesPrefix + x.hash)
-	if x.current = currentOf(r, row); x.current != nil {
+	x.current = currentOf(r, row)
+	if x.current != nil {
 		x.row = row
 		return x
 	}

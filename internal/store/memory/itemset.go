@@ -43,7 +43,8 @@ func (s *itemSet) find(name string) *item {
 
 // insert adds an item whose name is new.
 func (s *itemSet) insert(it *item) {
-	if s.length++; len(s.runs) == 0 {
+	s.length++
+	if len(s.runs) == 0 {
 		s.runs = [][]*item{{it}}
 		return
 	}

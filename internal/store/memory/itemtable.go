@@ -76,7 +76,8 @@ func (t *itemTable) openSet(name string) *itemSet {
 func (t *itemTable) remove(it *item) {
 	heap.Remove(&t.byExpiry, it.index)
 	t.bytes -= int64(itemBytes + len(it.name) + len(it.value))
-	if it.set.remove(it); it.set.length == 0 {
+	it.set.remove(it)
+	if it.set.length == 0 {
 		delete(t.sets, it.set.name)
 		t.bytes -= int64(itemSetBytes + len(it.set.name))
 	}

@@ -158,7 +158,8 @@ func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	chainErr := map[string]error{}
 	for i := range entries {
 		e := &entries[i]
-		if results[i] = s.appendEntry(e, chainErr[e.Key], now); results[i] != nil && chainErr[e.Key] == nil {
+		results[i] = s.appendEntry(e, chainErr[e.Key], now)
+		if results[i] != nil && chainErr[e.Key] == nil {
 			chainErr[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.ID, e.Key, store.ErrOrder)
 		}
 	}

@@ -42,7 +42,8 @@ func TestOldRecordsOwnersAndTokensExpire(t *testing.T) {
 	wantKeys := func(want ...string) {
 		t.Helper()
 		got, _, err := s.Keys(ctx, "", "", 10)
-		if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("Keys = %q, %v, want %q", got, err, want)
 		}
 	}
@@ -106,7 +107,8 @@ func TestMemoryIsLimited(t *testing.T) {
 			}
 			now = now.Add(time.Minute)
 			for range 100 {
-				if err = push(); err == nil {
+				err = push()
+				if err == nil {
 					break
 				}
 			}

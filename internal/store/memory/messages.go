@@ -130,7 +130,8 @@ func (k *messageList) dropExpired(now time.Time) {
 		for n < len(k.messages) && expired(&k.messages[n]) {
 			n++
 		}
-		if k.dropFirst(n); len(k.messages) > 0 {
+		k.dropFirst(n)
+		if len(k.messages) > 0 {
 			k.earliest = k.messages[0].Expires
 		}
 		return

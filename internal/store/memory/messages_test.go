@@ -34,7 +34,8 @@ func TestFullKeyDropsExpiredThenOldest(t *testing.T) {
 			if err := s.Append(ctx, []store.Entry{{Message: m}})[0]; err != nil {
 				t.Fatalf("Append: %v", err)
 			}
-			if model = append(model, m); len(model) > full && slices.ContainsFunc(model, expired) {
+			model = append(model, m)
+			if len(model) > full && slices.ContainsFunc(model, expired) {
 				model = slices.DeleteFunc(model, expired)
 			}
 			model = model[max(0, len(model)-full):]
@@ -72,7 +73,8 @@ func TestTrimReleasesMemory(t *testing.T) {
 	before := testkit.LiveHeap()
 	for range 50_000 {
 		e := store.Entry{Message: message.Message{Key: "k", ID: last + 4, Prev: last, Expires: message.Never, Payload: make([]byte, 1000)}}
-		if last = e.ID; last > 4*40_000 {
+		last = e.ID
+		if last > 4*40_000 {
 			e.Trim.Keep = 10
 		}
 		if err := s.Append(ctx, []store.Entry{e})[0]; err != nil {

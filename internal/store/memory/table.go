@@ -37,7 +37,8 @@ func (t *table) remove(r *record) {
 	delete(t.byKey, r.key)
 	t.bytes -= int64(recordBytes + len(r.key))
 	t.slots[t.indexAfter(r.seq-1)].record = nil
-	if t.emptySlots++; 2*t.emptySlots > len(t.slots) {
+	t.emptySlots++
+	if 2*t.emptySlots > len(t.slots) {
 		t.slots = slices.DeleteFunc(t.slots, func(p slot) bool { return p.record == nil })
 		t.emptySlots = 0
 	}
@@ -48,7 +49,8 @@ func (t *table) setExists(r *record, exists bool) {
 	if r.exists == exists {
 		return
 	}
-	if r.exists = exists; exists {
+	r.exists = exists
+	if exists {
 		t.existing++
 	} else {
 		t.existing--

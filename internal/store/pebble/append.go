@@ -97,7 +97,8 @@ func (s *messageStore) appendEntry(c *commit, e *store.Entry, chainErr error) (r
 	if first != 0 {
 		return &store.DuplicateError{ID: first}, nil
 	}
-	if result, err = s.putEntry(c, e, chainErr); result != nil || err != nil {
+	result, err = s.putEntry(c, e, chainErr)
+	if result != nil || err != nil {
 		return result, err
 	}
 	return nil, c.putIdemKey(e, hash, s.idemWindow.Load())

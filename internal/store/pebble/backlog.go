@@ -181,7 +181,8 @@ func (b *backlog) startInsertion() {
 	b.open, b.size, b.spare, b.lastInsertion = b.spare, 0, nil, next
 	go func() {
 		defer close(next.done)
-		if next.err = previous.wait(context.Background()); next.err == nil {
+		next.err = previous.wait(context.Background())
+		if next.err == nil {
 			next.err = b.writer.insert(c)
 		}
 		if next.err != nil {

@@ -46,7 +46,8 @@ func (s *Store) Backup(ctx context.Context, w io.Writer) error {
 	if _, err := io.WriteString(w, backupMagic); err != nil {
 		return err
 	}
-	if err = out.blocks.write(blockBegin, snap.header.encode()); err == nil {
+	err = out.blocks.write(blockBegin, snap.header.encode())
+	if err == nil {
 		err = snap.copyTo(ctx, out, isLow)
 	}
 	if err != nil {

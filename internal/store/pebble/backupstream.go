@@ -83,7 +83,8 @@ type blockReader struct {
 func (r *blockReader) readHeader() (header backupHeader, err error) {
 	magic := make([]byte, len(backupMagic))
 	n, err := io.ReadFull(r.in, magic)
-	switch r.offset = int64(n); {
+	r.offset = int64(n)
+	switch {
 	case n == 0 && err == io.EOF:
 		return header, errors.New("the backup is empty")
 	case string(magic[:n]) != backupMagic[:n]:
@@ -130,7 +131,8 @@ func (r *blockReader) next() (kind byte, contents []byte, err error) {
 	}
 	r.number++
 	r.percent = min(header[1], 100)
-	switch kind = header[0]; kind {
+	kind = header[0]
+	switch kind {
 	case blockBegin, blockData:
 		return kind, contents, nil
 	case blockEnd:
@@ -212,7 +214,8 @@ func (w *entryWriter) flush() error {
 		rest = rest[n:]
 	}
 	// A large message may have enlarged the buffer. Do not keep such a buffer.
-	if w.page = w.page[:0]; cap(w.page) > 4*maxBlockBytes {
+	w.page = w.page[:0]
+	if cap(w.page) > 4*maxBlockBytes {
 		w.page = nil
 	}
 	return nil
@@ -278,7 +281,8 @@ func (r *entryReader) next(name, value []byte) (_, _ []byte, err error) {
 	case err != nil:
 		return name, value, err
 	}
-	if name, err = r.appendPart(name); err == nil {
+	name, err = r.appendPart(name)
+	if err == nil {
 		value, err = r.appendPart(value)
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

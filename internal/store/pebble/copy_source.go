@@ -143,7 +143,8 @@ func (s *source) addJournalRecord(record []byte) error {
 			return errCorrupt
 		}
 		size := binary.LittleEndian.Uint32(record)
-		if record = record[batchHeaderSize:]; uint64(size) > uint64(len(record)) || !isValidBatch(record[:size]) {
+		record = record[batchHeaderSize:]
+		if uint64(size) > uint64(len(record)) || !isValidBatch(record[:size]) {
 			return errCorrupt
 		}
 		var batch pebbledb.Batch
@@ -275,7 +276,8 @@ func (k *keyReader) export(b *store.Batcher, r *record) error {
 		return err
 	}
 	tx := &lineageTx{key: r.key, snapshot: k.reader}
-	if b.SetLineage(lineage.Export(tx)); tx.err != nil {
+	b.SetLineage(lineage.Export(tx))
+	if tx.err != nil {
 		return fmt.Errorf("versions of %q: %w", r.key, tx.err)
 	}
 	return visitPrefix(k.messages, appendKeyed(nil, messagePrefix, r.key), func(name, value []byte) error {

@@ -204,7 +204,8 @@ func (in *instance) readPendingOf(ctx context.Context, g *group, consumer string
 		if m != nil {
 			d.Message = *m
 		}
-		if bytes += d.Size(); maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
+		bytes += d.Size()
+		if maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 			return false
 		}
 		found = append(found, d)

@@ -102,7 +102,8 @@ const checksPerReserve = 32
 // check alone is not sufficient, because a backend can write more than MinFreeBytes within one
 // tick.
 func (d *diskSpace) countWritten(bytes int) {
-	if d.uncheckedBytes += bytes; int64(d.uncheckedBytes) >= d.cfg.MinFreeBytes/checksPerReserve {
+	d.uncheckedBytes += bytes
+	if int64(d.uncheckedBytes) >= d.cfg.MinFreeBytes/checksPerReserve {
 		d.uncheckedBytes = 0
 		d.checkSpace()
 	}

@@ -62,7 +62,8 @@ func (s *itemStore) CreateItem(ctx context.Context, it store.Item) (store.Item, 
 	}
 	stored, created := store.Item{}, false
 	err := s.writeItems(ctx, []store.Item{it}, !store.MayUseReserve(ctx), func(c *commit, w *itemWrite, old *itemValue) error {
-		if created = !c.isUnexpired(old); !created {
+		created = !c.isUnexpired(old)
+		if !created {
 			stored = old.export(it.Set, it.Name)
 			return nil
 		}
@@ -154,7 +155,8 @@ func (c *commit) isUnexpired(v *itemValue) bool { return v != nil && v.expires >
 // putItem writes v in place of old, which may be nil. It makes sure that the expiry index has one
 // entry for the item, at or before its expiry.
 func (c *commit) putItem(name []byte, v itemValue, old *itemValue) error {
-	if v.indexedAt = store.NeverMilli; old != nil {
+	v.indexedAt = store.NeverMilli
+	if old != nil {
 		v.indexedAt = old.indexedAt
 	}
 	if v.expires < v.indexedAt {

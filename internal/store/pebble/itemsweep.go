@@ -39,7 +39,8 @@ func (w *itemSweeper) sweepUntil(ctx context.Context, end time.Time) error {
 			w.from = itemExpiryStart(now)
 			return nil
 		}
-		if w.from = due[len(due)-1]; time.Now().After(end) {
+		w.from = due[len(due)-1]
+		if time.Now().After(end) {
 			return nil
 		}
 	}

@@ -166,7 +166,8 @@ func applyJournalRecord(record []byte, db *pebbledb.DB) error {
 			return errCorrupt
 		}
 		size := binary.LittleEndian.Uint32(record)
-		if record = record[batchHeaderSize:]; uint64(size) > uint64(len(record)) {
+		record = record[batchHeaderSize:]
+		if uint64(size) > uint64(len(record)) {
 			return errCorrupt
 		}
 		batch := db.NewBatch()
@@ -306,10 +307,12 @@ func (j *journal) write(durable bool, batches ...[]byte) {
 	binary.LittleEndian.PutUint32(b, uint32(len(b)-recordHeaderSize))
 	binary.LittleEndian.PutUint32(b[4:], checksum(j.number, b[recordHeaderSize:]))
 	_, _ = j.file.Write(b)
-	if j.size += int64(len(b)); durable && promise.Durability.IsKept() {
+	j.size += int64(len(b))
+	if durable && promise.Durability.IsKept() {
 		_ = j.file.SyncData()
 	}
-	if j.buf = b; cap(b) > maxSpareRecordBytes {
+	j.buf = b
+	if cap(b) > maxSpareRecordBytes {
 		j.buf = nil
 	}
 }

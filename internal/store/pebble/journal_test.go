@@ -182,7 +182,8 @@ func wantRecords(t *testing.T, when string, s *pebble.Store, want map[string]sto
 			t.Fatal(err)
 		}
 		listed = append(listed, page...)
-		if cursor = next; cursor == "" {
+		cursor = next
+		if cursor == "" {
 			break
 		}
 	}
@@ -191,7 +192,8 @@ func wantRecords(t *testing.T, when string, s *pebble.Store, want map[string]sto
 	}
 	for _, key := range listed {
 		info, err := s.Info(t.Context(), key)
-		if info.Since = 0; err != nil || info != want[key] {
+		info.Since = 0
+		if err != nil || info != want[key] {
 			t.Fatalf("%s: Info(%q) = %+v, %v, want %+v", when, key, info, err, want[key])
 		}
 	}

@@ -184,7 +184,8 @@ func (r *record) decode(b []byte) error {
 func readVarints(b []byte, to ...*int64) ([]byte, error) {
 	for _, v := range to {
 		n := 0
-		if *v, n = binary.Varint(b); n <= 0 {
+		*v, n = binary.Varint(b)
+		if n <= 0 {
 			return nil, errCorrupt
 		}
 		b = b[n:]
@@ -238,7 +239,8 @@ func (v *messageValue) decode(b []byte) (err error) {
 	}
 	var size int64
 	if v.form&hasMetaFlag != 0 {
-		if b, err = readVarints(b, &size); err != nil || size < 0 || size > int64(len(b)) {
+		b, err = readVarints(b, &size)
+		if err != nil || size < 0 || size > int64(len(b)) {
 			return errCorrupt
 		}
 	}

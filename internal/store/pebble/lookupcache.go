@@ -79,7 +79,8 @@ func (in *instance) recordWithCaching(key string) (r record, found bool, err err
 		return r, true, nil
 	}
 	l := in.lookups.begin(key)
-	if r, found, err = in.record(key); err == nil {
+	r, found, err = in.record(key)
+	if err == nil {
 		l.record, l.found = r, found
 		l.done.Store(true)
 	}

@@ -75,7 +75,8 @@ func (p *powerFailure) cutPower() {
 
 // cutPowerNow simulates the power failure unless it has already happened.
 func (p *powerFailure) cutPowerNow() {
-	if p.at = 0; !p.isLost() {
+	p.at = 0
+	if !p.isLost() {
 		p.cutPower()
 	}
 }

@@ -246,10 +246,12 @@ func (s *keyState) push(p pushModel, id int64) {
 		m.prev = prevBefore
 	}
 	s.messages = append(s.messages, m)
-	if s.minLast = max(s.minLast, s.last+1); id > 0 {
+	s.minLast = max(s.minLast, s.last+1)
+	if id > 0 {
 		s.minLast = 0
 	}
-	if s.last = id; id == 0 {
+	s.last = id
+	if id == 0 {
 		s.last = -1
 	}
 	s.trim(-1, p.trim.MinID)
@@ -438,7 +440,8 @@ func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
 			if m.minExpiry > highest {
 				return fmt.Errorf("%.20q (%d) is missing; found %s in its place", m.payload, m.id, describeFirst(got))
 			}
-			if before = -1; m.id == 0 {
+			before = -1
+			if m.id == 0 {
 				m.prev = anyPrev
 			}
 			// The message has expired, but it may reappear if the clock is set back.

@@ -15,7 +15,8 @@ import (
 // Range implements store.Store.
 func (s *messageStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) (found []message.Message, err error) {
 	if from == to || reverse && limit == 1 {
-		if found, err = s.lookUpNewest(ctx, key, from, to); found != nil || err != nil {
+		found, err = s.lookUpNewest(ctx, key, from, to)
+		if found != nil || err != nil {
 			return found, err
 		}
 	}
@@ -124,7 +125,8 @@ func (s *messageStore) collect(ctx context.Context, iter *pebbledb.Iterator, key
 			found = growRange(found, expected, bytes, maxBytes)
 		}
 		m.Key, m.Payload = key, payloads.clone(m.Payload)
-		if found = append(found, m); len(found) == limit {
+		found = append(found, m)
+		if len(found) == limit {
 			return found, nil
 		}
 	}
@@ -282,7 +284,8 @@ func (s *messageStore) Keys(ctx context.Context, prefix, cursor string, limit in
 		if len(keys) == limit || seen >= limit+maxExtraRecords {
 			return keys, cursor, nil
 		}
-		if cursor = iter.key; iter.exists == 1 {
+		cursor = iter.key
+		if iter.exists == 1 {
 			keys = append(keys, cursor)
 		}
 	}

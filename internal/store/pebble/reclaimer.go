@@ -93,7 +93,8 @@ func (r *reclaimer) reclaim(ctx context.Context) error {
 	}
 	return r.db.withInstance(ctx, func(in *instance) error {
 		in.removed.Add(-removed)
-		if in.uncompacted += min(removed, never/4); compacted {
+		in.uncompacted += min(removed, never/4)
+		if compacted {
 			in.uncompacted = 0
 		}
 		if compacted || in.db.Metrics().Total().TablesSize < minReclaimBytes {
@@ -203,7 +204,8 @@ func (in *instance) compactionRanges() (ends [][]byte, err error) {
 	slices.SortFunc(tables, func(a, b pebbledb.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
 	size := uint64(0)
 	for _, table := range tables {
-		if size += table.Size; size >= reclaimRangeBytes {
+		size += table.Size
+		if size >= reclaimRangeBytes {
 			ends = append(ends, append([]byte{}, table.Largest.UserKey...))
 			size = 0
 		}

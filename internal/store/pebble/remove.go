@@ -21,7 +21,8 @@ const (
 func (s *messageStore) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
 	if len(ids) == 0 {
 		return s.removeInSteps(ctx, func(c *commit) (n int, more bool, err error) {
-			if n, more, err = c.trim(key, 0, 0); err == nil && !more {
+			n, more, err = c.trim(key, 0, 0)
+			if err == nil && !more {
 				err = c.markKeyDeleted(key)
 			}
 			return n, more, err
@@ -121,7 +122,8 @@ func (s *messageStore) removeInSteps(ctx context.Context, remove func(*commit) (
 		if err != nil {
 			return total, err
 		}
-		if total += n; !more {
+		total += n
+		if !more {
 			return total, nil
 		}
 	}

@@ -115,7 +115,8 @@ func (r *restorer) copyTo(in *instance) error {
 	for end := false; !end; {
 		batch := in.db.NewBatch()
 		var err error
-		if end, err = r.fillBatch(batch, entries); err == nil {
+		end, err = r.fillBatch(batch, entries)
+		if err == nil {
 			err = in.db.Apply(batch, pebbledb.NoSync)
 		}
 		if err := errors.Join(err, batch.Close(), in.failure()); err != nil {

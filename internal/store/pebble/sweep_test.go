@@ -329,7 +329,8 @@ func countAll(t *testing.T, s store.Store) (keys, messages int) {
 			}
 			messages += info.Length
 		}
-		if cursor = next; cursor == "" {
+		cursor = next
+		if cursor == "" {
 			return keys, messages
 		}
 	}

@@ -39,7 +39,8 @@ func (s *tokenStore) RenewToken(ctx context.Context, key string, hash [32]byte, 
 	err := s.commits.do(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
 		name := tokenKey(key, hash)
 		value, err := c.get(name)
-		if found = value != nil; !found || err != nil {
+		found = value != nil
+		if !found || err != nil {
 			return err
 		}
 		lifetime, expires, err := readToken(value)

@@ -42,7 +42,8 @@ func (in *instance) checkFormat(cfg *Config) error {
 		return fmt.Errorf("it has format %d, this gopush knows formats %d to %d: use the gopush that wrote it, or another directory", in.format, oldestFormat, metaFormat)
 	}
 	rest, err = readVarints(rest, &in.created)
-	if in.needsCopy = len(rest) == 0 || in.format < baseFormat; err != nil || in.format >= baseFormat {
+	in.needsCopy = len(rest) == 0 || in.format < baseFormat
+	if err != nil || in.format >= baseFormat {
 		return err
 	}
 	return in.upgradeFormat(cfg, baseFormat)
@@ -82,7 +83,8 @@ func (in *instance) upgradeFormat(cfg *Config, version int64) error {
 	case err = <-done:
 	case <-in.failed:
 	}
-	if err = cmp.Or(in.failure(), err); err == nil {
+	err = cmp.Or(in.failure(), err)
+	if err == nil {
 		in.format = version
 	}
 	return err

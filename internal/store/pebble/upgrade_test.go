@@ -142,7 +142,8 @@ func TestDiskFailsWhileFormatIsRaised(t *testing.T) {
 		if _, messages := countAll(t, s); messages != 4 {
 			t.Fatalf("after write %d has failed, the store has %d messages, want 4", n, messages)
 		}
-		if s.Close(); first == nil {
+		s.Close()
+		if first == nil {
 			return
 		}
 	}

@@ -63,7 +63,8 @@ func (s *messageStore) readLineage(ctx context.Context, key string, read func(li
 	snapshot := in.db.NewSnapshot()
 	defer snapshot.Close()
 	tx := &lineageTx{key: key, now: s.cfg.Now().UnixMilli(), snapshot: snapshot}
-	if read(tx); tx.err != nil {
+	read(tx)
+	if tx.err != nil {
 		return unavailable(tx.err)
 	}
 	return nil

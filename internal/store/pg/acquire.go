@@ -135,7 +135,8 @@ func (db *DB) takeFirst(ctx context.Context) (*pgxpool.Conn, error) {
 		}
 		spare := db.state.spare
 		if opened == nil {
-			if opened = db.grow(); opened != nil {
+			opened = db.grow()
+			if opened != nil {
 				spare = nil // See slowConnect.
 			}
 		}

@@ -87,7 +87,8 @@ func checkSyntax(url string) error {
 func parseWithDriver(url string) (*pgxpool.Config, error) {
 	c, err := pgxpool.ParseConfig(url)
 	if err != nil {
-		if err = describeParseError(err); passwordKeyword.MatchString(err.Error()) {
+		err = describeParseError(err)
+		if passwordKeyword.MatchString(err.Error()) {
 			return nil, errMisplacedPassword
 		}
 		return nil, err

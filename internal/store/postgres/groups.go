@@ -74,7 +74,8 @@ func (s *Store) GroupsOf(ctx context.Context, key string) (found []message.Group
 		var g message.Group
 		var name []byte
 		err := row.Scan(&name, &g.Last, &g.Read, &g.Lag, &g.Consumers, &g.Pending)
-		if keyExists = true; name != nil {
+		keyExists = true
+		if name != nil {
 			g.Name = string(name)
 			found = append(found, g)
 		}

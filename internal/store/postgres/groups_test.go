@@ -198,7 +198,8 @@ func TestGroupsDoNotDeadlockWithAppendsAndDeletions(t *testing.T) {
 			note(s.Ack(ctx, "a", "g", id, id-2, id-1))
 			note(s.DeleteConsumer(ctx, "b", "g", consumer))
 			note(s.Pending(ctx, "b", "g"))
-			if errs = append(errs, s.SetGroup(ctx, "a", "g", 0)); round%6 == i {
+			errs = append(errs, s.SetGroup(ctx, "a", "g", 0))
+			if round%6 == i {
 				note(s.DeleteKeys(ctx, keys))
 			}
 		}

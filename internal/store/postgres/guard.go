@@ -122,7 +122,8 @@ func (g *guard) runIn(ctx context.Context, db *pg.DB, t *term, mode pg.Mode, sta
 		all = all[1:]
 	}
 	all[0].Args = append([]any{t.id}, all[0].Args...)
-	if err = db.Run(ctx, mode, all...); err == nil && mode == pg.Durable {
+	err = db.Run(ctx, mode, all...)
+	if err == nil && mode == pg.Durable {
 		c.time, c.acknowledged = message.IDAt(g.now()), time.Now()
 		g.noteCommit(c, g.term.Load)
 	}
@@ -153,7 +154,8 @@ func (g *guard) enter(ctx context.Context, over *term) error {
 	}
 	t, err := g.findTerm(ctx)
 	if isSchemaMissing(err) {
-		if err = g.side.Migrate(ctx, Part()); err == nil {
+		err = g.side.Migrate(ctx, Part())
+		if err == nil {
 			g.log.Warn("the postgres schema was missing or outdated, and has been created again", "schema", g.side.Schema())
 			t, err = g.findTerm(ctx)
 		}

@@ -127,7 +127,8 @@ func (s *itemStore) CountItems(ctx context.Context, set string) (n int, err erro
 func scanItem(row pgx.Rows, first any, more ...any) (it store.Item, err error) {
 	var expires int64
 	err = row.Scan(append([]any{first, &it.Version, &it.Value, &expires}, more...)...)
-	if it.Expires = store.ItemExpiry(expires); len(it.Value) == 0 {
+	it.Expires = store.ItemExpiry(expires)
+	if len(it.Value) == 0 {
 		it.Value = nil
 	}
 	return it, err

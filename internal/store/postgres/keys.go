@@ -64,7 +64,8 @@ func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (key
 		if exists {
 			keys = append(keys, string(key))
 		}
-		if seen++; seen == limit {
+		seen++
+		if seen == limit {
 			next = string(key)
 		}
 		return err

@@ -38,7 +38,8 @@ func TestLeasesDuringLongTransaction(t *testing.T) {
 		t.Fatal(err)
 	}
 	var rows int
-	if db.Scan("SELECT count(*) FROM gopush.leases", &rows); rows != 1 {
+	db.Scan("SELECT count(*) FROM gopush.leases", &rows)
+	if rows != 1 {
 		t.Errorf("the table has %d rows, want only the live lease", rows)
 	}
 
@@ -60,7 +61,8 @@ func TestLimitsOfFormerNodesAreRemoved(t *testing.T) {
 		}
 	}
 	var rows int
-	if db.Scan("SELECT count(*) FROM "+db.Schema+".limits", &rows); rows != 3 {
+	db.Scan("SELECT count(*) FROM "+db.Schema+".limits", &rows)
+	if rows != 3 {
 		t.Errorf("the table has %d limits, want the three recent ones", rows)
 	}
 	if limit, err := s.IDLimit(t.Context()); limit != message.IDAt(now) {

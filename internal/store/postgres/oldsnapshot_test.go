@@ -43,7 +43,8 @@ func TestAnnouncementsDuringLongTransaction(t *testing.T) {
 	const announce = "SELECT gopush.announce_v1('live', 'a', 'a:6970', 'store', true, false)"
 	db.Exec(announce)
 	var rows int
-	if db.Scan("SELECT count(*) FROM gopush.announcements", &rows); rows != 1 {
+	db.Scan("SELECT count(*) FROM gopush.announcements", &rows)
+	if rows != 1 {
 		t.Errorf("the table has %d rows, want only the live node", rows)
 	}
 	if pages := pagesFetched(t, db, "gopush.announcements", announce); pages > 50 {

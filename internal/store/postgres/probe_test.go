@@ -36,7 +36,8 @@ func TestProbeChecksRightsAndChangesNothing(t *testing.T) {
 	wantMissing := func(sql string) {
 		t.Helper()
 		var found *string
-		if db.Scan("SELECT ("+schema.Expand(sql)+")::text", &found); found != nil {
+		db.Scan("SELECT ("+schema.Expand(sql)+")::text", &found)
+		if found != nil {
 			t.Errorf("after the probe, %s is %s", sql, *found)
 		}
 	}

@@ -47,7 +47,8 @@ func watchServer(ctx context.Context, db *pg.DB, seen *witness, cfg Config) (*se
 		}),
 	}
 	w.emptyCommits = &store.Combiner[struct{}, struct{}]{Call: w.commitEmpty, Timeout: pg.DefaultTimeout, MaxCalls: 2}
-	if err = g.enter(ctx, nil); err == nil {
+	err = g.enter(ctx, nil)
+	if err == nil {
 		err = w.monitor.probe(ctx)
 	}
 	if w.monitor.facts.Load() == nil {

@@ -27,7 +27,8 @@ func TestRowsOfVersionsLeaveWithTheirMessages(t *testing.T) {
 	}
 	replace("deleted", 100)
 	_, err := s.Delete(t.Context(), "deleted")
-	if s.check(err); countRows() != 0 {
+	s.check(err)
+	if countRows() != 0 {
 		t.Errorf("a deleted key has %d rows", countRows())
 	}
 	replace("one name", 100)
@@ -35,7 +36,8 @@ func TestRowsOfVersionsLeaveWithTheirMessages(t *testing.T) {
 	if n := countRows(); n == 0 || n > 20 {
 		t.Errorf("three messages have %d rows, want a few", n)
 	}
-	if s.sweepAfter(2 * time.Hour); countRows() != 0 {
+	s.sweepAfter(2 * time.Hour)
+	if countRows() != 0 {
 		t.Errorf("expired messages have %d rows", countRows())
 	}
 }

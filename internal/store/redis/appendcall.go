@@ -68,7 +68,8 @@ func formatOptions(e *store.Entry) string {
 	if e.Trim.MinID > 0 {
 		b = append(b, formatStreamID(e.Trim.MinID)...)
 	}
-	if b = append(b, ' '); e.MaxStored != 0 || e.Meta.StreamKind() != message.NoStream {
+	b = append(b, ' ')
+	if e.MaxStored != 0 || e.Meta.StreamKind() != message.NoStream {
 		b = strconv.AppendInt(b, int64(e.Limit(0)), 10)
 	}
 	b = append(b, ' ')

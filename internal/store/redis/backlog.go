@@ -103,7 +103,8 @@ func parseExcerpt(key string, reply rueidis.RedisMessage) (e message.Excerpt, er
 	if err != nil || len(values) == 0 {
 		return e, fmt.Errorf("excerpt.lua replied no values: %v", err)
 	}
-	if e.Complete, err = values[0].AsBool(); err == nil {
+	e.Complete, err = values[0].AsBool()
+	if err == nil {
 		e.Messages, err = parseEntries(key, values[1:])
 	}
 	return e, err

@@ -79,7 +79,8 @@ func (c *caller) runBatch(ctx context.Context, calls []scriptCall) []reply {
 	replies := make([]reply, len(calls))
 	ready, indexes := make([]scriptCall, 0, len(calls)), make([]int, 0, len(calls))
 	for i := range calls {
-		if replies[i].Err = c.checkReadyFor(ctx, calls[i].names[0]); replies[i].Err == nil {
+		replies[i].Err = c.checkReadyFor(ctx, calls[i].names[0])
+		if replies[i].Err == nil {
 			ready, indexes = append(ready, calls[i]), append(indexes, i)
 		}
 	}

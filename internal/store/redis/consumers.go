@@ -64,7 +64,8 @@ func (s *groupStore) Pending(ctx context.Context, key, group string) (message.Pe
 // last ID, and the number for each consumer.
 func parseSummary(r *rueidis.RedisMessage) (sum message.PendingSummary, err error) {
 	t := parseTuple(r, 4, "no summary")
-	if sum.Count = int(t.number(0)); sum.Count > 0 {
+	sum.Count = int(t.number(0))
+	if sum.Count > 0 {
 		sum.First, sum.Last = t.streamID(1), t.streamID(2)
 		sum.Consumers, err = parseAll(t.array(3), parseConsumer)
 	}

@@ -68,7 +68,8 @@ func openForCopy(cfg Config, check func(context.Context, *monitor) error) (*sour
 	s.database = s.store.messageStore.database
 	ctx, cancel := context.WithTimeout(context.Background(), 5*probeTimeout)
 	defer cancel()
-	if err = check(ctx, s.store.monitor); err == nil {
+	err = check(ctx, s.store.monitor)
+	if err == nil {
 		_, err = s.readBounds(ctx)
 	}
 	if err != nil {
@@ -203,7 +204,8 @@ func (s *source) scanNames(ctx context.Context, visit func(names []string) error
 			if err != nil {
 				return err
 			}
-			if cursor = page.Cursor; cursor == 0 {
+			cursor = page.Cursor
+			if cursor == 0 {
 				break
 			}
 		}
@@ -322,7 +324,8 @@ func (s *source) exportIdemKeys(ctx context.Context, b *store.Batcher, names []s
 		var r store.IdemRecord
 		var ok bool
 		end := max(len(name)-base64.RawURLEncoding.EncodedLen(len(r.Hash)), 0)
-		if r.Key, ok = s.keyspace.keyOf(idemKind, name[:end]); !ok {
+		r.Key, ok = s.keyspace.keyOf(idemKind, name[:end])
+		if !ok {
 			continue
 		}
 		if _, err := base64.RawURLEncoding.Decode(r.Hash[:], []byte(name[end:])); err != nil {

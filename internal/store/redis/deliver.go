@@ -126,7 +126,8 @@ func parseAutoClaim(key string, values []rueidis.RedisMessage) (claimed []messag
 	}
 	t := tuple{values: values}
 	claimed, err = parseEntries(key, t.array(0))
-	if deleted = parseAt(&t, 1, parseStreamIDs); t.text(2) != "" {
+	deleted = parseAt(&t, 1, parseStreamIDs)
+	if t.text(2) != "" {
 		next = t.streamID(2)
 	}
 	if err = cmp.Or(err, t.err); err != nil {

@@ -79,7 +79,8 @@ func (d database) readIdemKeys(ctx context.Context, names []string, records []st
 		if err != nil {
 			return nil, err
 		}
-		if records[i].Expires = time.UnixMilli(expires); records[i].Expires.After(d.now()) {
+		records[i].Expires = time.UnixMilli(expires)
+		if records[i].Expires.After(d.now()) {
 			found = append(found, records[i])
 		}
 	}

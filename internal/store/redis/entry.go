@@ -25,7 +25,8 @@ func parseEntry(key string, e *rueidis.RedisMessage) (m message.Message, err err
 		return m, fmt.Errorf("an entry of %q is no entry of a stream: %v", key, err)
 	}
 	m.Key = key
-	if m.ID, err = parseStreamID(&parts[0]); err != nil || len(parts) == 1 {
+	m.ID, err = parseStreamID(&parts[0])
+	if err != nil || len(parts) == 1 {
 		return m, err
 	}
 	fields, err := parts[1].ToArray()

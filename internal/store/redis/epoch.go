@@ -69,7 +69,8 @@ func (s *epochStore) SetLimitIn(ctx context.Context, epoch int64, node string, l
 	e, err := s.setLimitIn(ctx, epoch, node, limit)
 	if err == nil && e.Number > epoch && s.redis.waitsForReplicas() {
 		var replicated store.Epoch
-		if replicated, err = s.replicatedEpoch(ctx); err == nil && replicated.Number < e.Number {
+		replicated, err = s.replicatedEpoch(ctx)
+		if err == nil && replicated.Number < e.Number {
 			err = fmt.Errorf("%w: epoch %d was lost", store.ErrUnavailable, e.Number)
 		}
 		e = replicated

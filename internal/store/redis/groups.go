@@ -40,13 +40,15 @@ func (s *groupStore) runGroup(ctx context.Context, sc script, action, key, group
 	args = append([]string{group}, args...)
 	reply, err := s.runKeyScript(ctx, sc, key, args...)
 	if isPartlyEvicted(err) {
-		if _, err = s.runKeyScript(ctx, repairGroupsScript, key); err == nil {
+		_, err = s.runKeyScript(ctx, repairGroupsScript, key)
+		if err == nil {
 			reply, err = s.runKeyScript(ctx, sc, key, args...)
 		}
 	}
 	if err == nil {
 		var values []rueidis.RedisMessage
-		if values, err = reply.ToArray(); err == nil {
+		values, err = reply.ToArray()
+		if err == nil {
 			values, err = parseStatus(values)
 		}
 		if err == nil {
@@ -184,7 +186,8 @@ func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 func parseGroup(info *rueidis.RedisMessage, positions map[string]string) (g message.Group, err error) {
 	// Field names and values alternate: "name", …, "consumers", …, "pending", …
 	t := parseTuple(info, 6, "no group")
-	if g.Name, g.Consumers, g.Pending = t.text(1), int(t.number(3)), int(t.number(5)); t.err != nil {
+	g.Name, g.Consumers, g.Pending = t.text(1), int(t.number(3)), int(t.number(5))
+	if t.err != nil {
 		return g, t.err
 	}
 	position := strings.Fields(positions[g.Name])

@@ -70,7 +70,8 @@ func TestKeysWhileOthersAreDeleted(t *testing.T) {
 		for _, key := range got {
 			found[key] = true
 		}
-		if cursor = next; cursor == "" {
+		cursor = next
+		if cursor == "" {
 			break
 		}
 		if count := min(len(names), others/20); count > 0 {

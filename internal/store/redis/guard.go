@@ -124,7 +124,8 @@ func (g *guard) admit(ctx context.Context, name string) error {
 	if server.isReplica {
 		return errors.New("the server is a replica")
 	}
-	if err = g.check(ctx, server); g.hasAccepted(server) {
+	err = g.check(ctx, server)
+	if g.hasAccepted(server) {
 		return nil
 	}
 	return cmp.Or(err, errors.New("the server has changed again"))
@@ -265,7 +266,8 @@ func (g *guard) enter(t term, shards survey) {
 			g.log.Warn("redis may have lost messages: clients that resume get gap notices", "reason", t.loss.Cause)
 		}
 	}
-	if t.servers = shards.update(own.servers); !t.equals(own.term) {
+	t.servers = shards.update(own.servers)
+	if !t.equals(own.term) {
 		g.redis.term.Store(newTermScripts(t))
 	}
 }

@@ -113,7 +113,8 @@ func (s *itemStore) ReadMarks(ctx context.Context, queries []store.MarkQuery) []
 		list.Positions = positions.Marks
 		var extraErr error
 		if len(q.ExtraNames) > 0 {
-			if extraErr = extra[0].Err; extraErr == nil {
+			extraErr = extra[0].Err
+			if extraErr == nil {
 				list.Extra, extraErr = appendStoredItems(nil, q.ExtraSet, q.ExtraNames, &extra[0].Value, s.now())
 			}
 			extra = extra[1:]

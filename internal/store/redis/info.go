@@ -103,7 +103,8 @@ func parseSections(results []rueidis.RedisResult) (*masterState, error) {
 	texts := make([]string, len(results))
 	for i, result := range results {
 		var err error
-		if texts[i], err = result.ToString(); err != nil && !isForbidden(err) {
+		texts[i], err = result.ToString()
+		if err != nil && !isForbidden(err) {
 			return nil, err
 		}
 	}

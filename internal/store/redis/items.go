@@ -140,10 +140,12 @@ func (s *itemStore) CreateItem(ctx context.Context, it store.Item) (stored store
 		}
 	}
 	text := ""
-	if err = r.Err; err == nil {
+	err = r.Err
+	if err == nil {
 		text, err = r.Value.ToString()
 	}
-	if created = text == ""; created {
+	created = text == ""
+	if created {
 		text = formatItem(&it)
 	}
 	if err == nil {

@@ -99,7 +99,8 @@ func (s *messageStore) CountKeys(ctx context.Context) (n int, err error) {
 			return 0, err
 		}
 		n += len(page)
-		if cursor = next; cursor == "" {
+		cursor = next
+		if cursor == "" {
 			return n, nil
 		}
 	}
@@ -128,7 +129,8 @@ func (s *messageStore) scan(ctx context.Context, servers map[string]rueidis.Clie
 	}
 	slices.SortFunc(page.Elements, cmp.Compare[string])
 	names := slices.Compact(page.Elements)
-	if p.cursor = page.Cursor; p.cursor == 0 {
+	p.cursor = page.Cursor
+	if p.cursor == 0 {
 		p = scanCursor{}
 		if at+1 < len(addrs) {
 			p.server = addrs[at+1]

@@ -43,12 +43,14 @@ func TestKeysOfAnyBytes(t *testing.T) {
 					t.Fatalf("Keys: %v", err)
 				}
 				got = append(got, page...)
-				if cursor = next; next == "" {
+				cursor = next
+				if next == "" {
 					break
 				}
 			}
 			want := slices.Sorted(slices.Values(keys))
-			if slices.Sort(got); !slices.Equal(got, want) {
+			slices.Sort(got)
+			if !slices.Equal(got, want) {
 				t.Errorf("Keys = %q, want %q", got, want)
 			}
 			for i, key := range keys {

@@ -113,7 +113,8 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	s.guard.readFormerMasters(context.Background())
-	if err = s.monitor.checkServer(context.Background()); err == nil {
+	err = s.monitor.checkServer(context.Background())
+	if err == nil {
 		s.guard.start(context.Background(), cfg.Dir)
 		s.digestsUntil, err = s.messageStore.readDigestsUntil(context.Background())
 	}

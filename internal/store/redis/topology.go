@@ -95,7 +95,8 @@ type slotRange struct {
 // checkOutage fails for the slots of that outage.
 func (t *topology) findOutage(ctx context.Context) error {
 	out := t.probeCluster(ctx)
-	if t.outage.Store(out); out != nil {
+	t.outage.Store(out)
+	if out != nil {
 		return out
 	}
 	return nil

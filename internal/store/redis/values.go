@@ -70,7 +70,8 @@ func parseStreamIDs(r *rueidis.RedisMessage) ([]int64, error) { return parseArra
 // parseResult parses a reply with the function "parse". It adds the action and the key to the text
 // of any error.
 func parseResult[T any](r reply, parse func(rueidis.RedisMessage) (T, error), action, key string) (result store.Result[T]) {
-	if result.Err = r.Err; r.Err == nil {
+	result.Err = r.Err
+	if r.Err == nil {
 		result.Value, result.Err = parse(r.Value)
 	}
 	if result.Err != nil {

@@ -79,8 +79,10 @@ func (w *waitQueues) take(target waitTarget) (requests []*waitRequest) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	q := w.byTarget[target]
-	if requests, q.requests = q.requests, nil; len(requests) == 0 {
-		if q.senders--; q.senders == 0 {
+	requests, q.requests = q.requests, nil
+	if len(requests) == 0 {
+		q.senders--
+		if q.senders == 0 {
 			delete(w.byTarget, target)
 		}
 	}

@@ -226,7 +226,8 @@ func (x *agreement) createConsumer(rt *rapid.T) {
 // check compares all visible state after every third step. That is enough, because differences
 // persist, and a check costs much more than a step.
 func (x *agreement) check(rt *rapid.T) {
-	if x.steps++; x.steps%3 != 0 {
+	x.steps++
+	if x.steps%3 != 0 {
 		return
 	}
 	ctx := context.Background()

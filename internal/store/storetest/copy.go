@@ -91,7 +91,8 @@ func (f *fixture) copyTo(target *fixture, fromKind, toKind Copyable, maxBatches 
 	batches := 0
 	_, err = transfer.Copy(ctx, from, to, transfer.Config{Now: f.clock.Now, Progress: func(_ transfer.Phase, counts transfer.Counts) {
 		if counts != (transfer.Counts{}) {
-			if batches++; batches == maxBatches {
+			batches++
+			if batches == maxBatches {
 				cancel()
 			}
 		}

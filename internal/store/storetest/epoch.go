@@ -154,7 +154,8 @@ func testEpochWhileLimitsRise(t *testing.T, f *fixture, s store.Shared) {
 			now, err = s.IDLimit(f.ctx)
 		}
 		e, err2 := s.BeginEpoch(f.ctx, known)
-		if err = errors.Join(err, err2); err != nil || e.Number != known+1 {
+		err = errors.Join(err, err2)
+		if err != nil || e.Number != known+1 {
 			t.Errorf("BeginEpoch(%d) = %+v, %v", known, e, err)
 			break
 		}

@@ -178,7 +178,8 @@ func (f *fixture) keysWithPrefix(prefix string, limit int) []string {
 			f.t.Fatalf("Keys(%q, %q, %d) = %d keys, next %q, %v on page %d", prefix, cursor, limit, len(keys), next, err, pages)
 		}
 		all = append(all, keys...)
-		if cursor = next; cursor == "" {
+		cursor = next
+		if cursor == "" {
 			slices.SortFunc(all, cmp.Compare[string])
 			return all
 		}

@@ -187,7 +187,8 @@ func testItemsConcurrently(t *testing.T, open Open) {
 	for i := range int64(writers) {
 		wg.Go(func() {
 			it, created, err := f.s.CreateItem(f.ctx, newItem("created", i))
-			if stored[i] = it; created {
+			stored[i] = it
+			if created {
 				creators.Add(1)
 			}
 			if errPut := f.s.PutItems(f.ctx, []store.Item{newItem("raised", i)}); err != nil || errPut != nil {
@@ -239,7 +240,8 @@ func testItemsAgainstModel(t *testing.T, open Open) {
 		replaces := model[it.Name].Version <= it.Version
 		switch rng.IntN(6) {
 		case 0:
-			if f.deleteItems(it); replaces {
+			f.deleteItems(it)
+			if replaces {
 				delete(model, it.Name)
 			}
 		case 1:
@@ -248,7 +250,8 @@ func testItemsAgainstModel(t *testing.T, open Open) {
 		case 2:
 			f.sweepItems()
 		default:
-			if f.putItems(it); replaces {
+			f.putItems(it)
+			if replaces {
 				model[it.Name] = it
 			}
 		}

@@ -103,7 +103,8 @@ func (s sharedView) ClaimKeyBatch(ctx context.Context, claims []store.KeyClaim) 
 // countFitting returns how many of the first messages fit into maxBytes.
 func countFitting(messages []message.Message, maxBytes, overhead int) int {
 	for i := range messages {
-		if maxBytes -= messages[i].Size() + overhead; maxBytes < 0 {
+		maxBytes -= messages[i].Size() + overhead
+		if maxBytes < 0 {
 			return i
 		}
 	}
@@ -171,7 +172,8 @@ func (s sharedView) needsSingleRead(ctx context.Context, r message.GroupRead) bo
 
 func (s sharedView) ReadHeads(ctx context.Context, queries []store.HeadQuery) []store.Result[store.HeadPage] {
 	return answerEach(queries, func(q store.HeadQuery) (page store.HeadPage, err error) {
-		if page.Info, err = s.Info(ctx, q.Key); err != nil || page.Info.IsStream {
+		page.Info, err = s.Info(ctx, q.Key)
+		if err != nil || page.Info.IsStream {
 			return page, err
 		}
 		found, err := s.Range(ctx, q.Key, 0, min(q.To, page.Info.Last), true, q.Limit+1, 0)

@@ -31,7 +31,8 @@ func (l *lossyTarget) Import(ctx context.Context, b *store.Batch) error {
 	if b.IsRepeated {
 		return l.Target.Import(ctx, b)
 	}
-	if l.batches++; l.batches%3 != 0 {
+	l.batches++
+	if l.batches%3 != 0 {
 		if err := l.Target.Import(ctx, b); err != nil {
 			return err
 		}
@@ -152,7 +153,8 @@ func copyWithDrops(t *testing.T, addr string, kindAt func(addr string) storetest
 	starts := map[transfer.Phase]int{}
 	result, err := transfer.Copy(t.Context(), from, to, transfer.Config{Progress: func(phase transfer.Phase, done transfer.Counts) {
 		if done == (transfer.Counts{}) {
-			if starts[phase]++; starts[phase] == 1 {
+			starts[phase]++
+			if starts[phase] == 1 {
 				sourceProxy.Drop()
 				targetProxy.Drop()
 			}

@@ -185,8 +185,11 @@ func (t transport) call(c *Client, commands ...string) bool {
 		}
 		if t == overWebSocket {
 			l, commands = c.openWebSocket("/connection/websocket", t.handle), append([]string{connect}, commands...)
-		} else if l = t.openStream(c, connect); !l.awaitReply() {
-			return false
+		} else {
+			l = t.openStream(c, connect)
+			if !l.awaitReply() {
+				return false
+			}
 		}
 	}
 	var lines []string
@@ -228,7 +231,8 @@ func (t transport) send(l *link, commands string) bool {
 
 // handle answers a ping, and records every other line.
 func (t transport) handle(l *link, line string) {
-	if line = strings.TrimPrefix(line, "data: "); line != "{}" {
+	line = strings.TrimPrefix(line, "data: ")
+	if line != "{}" {
 		l.record(line)
 	} else {
 		l.c.tasks.Go(func() { t.send(l, "{}") })

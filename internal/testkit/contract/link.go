@@ -59,7 +59,8 @@ func (c *Client) dial(first string, receive receiver) *link {
 		if c.unread >= 0 {
 			_ = conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 		}
-		if c.links = append(c.links, l); c.isClosed {
+		c.links = append(c.links, l)
+		if c.isClosed {
 			l.close()
 		}
 	})
@@ -175,7 +176,8 @@ func (l *link) readResponse(response *http.Response, handle func(l *link, line s
 	for body := bufio.NewReader(response.Body); err == nil; {
 		var line string
 		line, err = body.ReadString('\n')
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			handle(l, line)
 		}
 	}

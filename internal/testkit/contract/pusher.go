@@ -69,7 +69,8 @@ func (c *Client) pusherLink() *link {
 		c.page = fmt.Sprintf("/s/%d-%s", time.Now().UnixMilli(), rand.Text())
 	}
 	l := c.openWebSocket(c.page+"/app/"+c.AppKey+"?protocol=7", func(l *link, event string) {
-		if l.record(event); strings.Contains(event, `"pusher:ping"`) {
+		l.record(event)
+		if strings.Contains(event, `"pusher:ping"`) {
 			l.writeText(`{"event":"pusher:pong","data":{}}`)
 		}
 	})

@@ -98,7 +98,8 @@ func leavePending(n *testkit.Node, key string) {
 func (c *Client) callRedis(commands []string, blocking string) bool {
 	l := c.current()
 	if l == nil {
-		switch l = c.connect("", receiveRESP); {
+		l = c.connect("", receiveRESP)
+		switch {
 		case c.KeyToken != "":
 			l.writeRedis("AUTH", c.Key, c.KeyToken)
 		case c.UserToken != "":

@@ -136,7 +136,8 @@ func (d *dir) link(base string, f *file) error {
 	}
 	previous := d.synced[base]
 	f.refs++
-	if d.synced[base] = f; previous != nil {
+	d.synced[base] = f
+	if previous != nil {
 		previous.release()
 	}
 	return nil

@@ -44,7 +44,8 @@ func (f *file) open(name string) (vfs.File, error) {
 
 func (f *file) close() error {
 	var err error
-	if f.handles--; f.handles == 0 {
+	f.handles--
+	if f.handles == 0 {
 		err, f.disk = f.disk.Close(), nil
 	}
 	f.release()
@@ -53,7 +54,8 @@ func (f *file) close() error {
 
 // release drops a reference, and removes the contents after the last one.
 func (f *file) release() {
-	if f.refs--; f.refs == 0 {
+	f.refs--
+	if f.refs == 0 {
 		_ = os.Remove(f.path)
 	}
 }
@@ -142,7 +144,8 @@ func (o *openFile) Read(b []byte) (int, error) {
 	o.p.mu.Lock()
 	defer o.p.mu.Unlock()
 	n, err := o.readAt(b, o.offset)
-	if o.offset += int64(n); n > 0 {
+	o.offset += int64(n)
+	if n > 0 {
 		err = nil
 	}
 	return n, err

@@ -156,7 +156,8 @@ func (w *comparison) scanKeys(side int) (keys []string, err error) {
 		for _, k := range r.elems[1].elems {
 			keys = append(keys, k.text)
 		}
-		if cursor = r.elems[0].text; cursor == "0" {
+		cursor = r.elems[0].text
+		if cursor == "0" {
 			slices.Sort(keys)
 			return slices.Compact(keys), nil
 		}

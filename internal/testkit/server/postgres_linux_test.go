@@ -30,7 +30,8 @@ func TestPromotedStandbyHasOnlyReplicatedCommits(t *testing.T) {
 	standby.Promote()
 	for s, want := range map[*server.Postgres]int{primary: 2, standby: 1} {
 		var rows int
-		if s.Scan("SELECT count(*) FROM t", &rows); rows != want {
+		s.Scan("SELECT count(*) FROM t", &rows)
+		if rows != want {
 			t.Errorf("%s has %d rows, want %d", s.Addr, rows, want)
 		}
 		s.Stop()
@@ -42,7 +43,8 @@ func TestPgBouncerLeadsToSharedServer(t *testing.T) {
 	db := server.SharedPostgres(t).NewDatabase()
 	db.NewRole("it's secret")
 	var name string
-	if server.StartPgBouncer(t, db).Scan("SELECT current_database()", &name); name != db.Name {
+	server.StartPgBouncer(t, db).Scan("SELECT current_database()", &name)
+	if name != db.Name {
 		t.Errorf("the pooler leads to the database %q, want %q", name, db.Name)
 	}
 }

@@ -83,7 +83,8 @@ func NewPostgres(name, addr string, settings ...string) (*PostgresProcess, error
 	if err != nil {
 		return nil, err
 	}
-	if err = p.Files.CopyData(template); err == nil {
+	err = p.Files.CopyData(template)
+	if err == nil {
 		err = errors.Join(p.Files.Configure(settings...), p.writeAccessRule("host all all all scram-sha-256"))
 	}
 	if err != nil {

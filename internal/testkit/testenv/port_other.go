@@ -22,7 +22,8 @@ const (
 func ReserveAddress() (addr string, release func(), err error) {
 	for range 100 {
 		addr = net.JoinHostPort("127.0.0.1", strconv.Itoa(firstPort+rand.N(portCount)))
-		if release, err = reserve(addr); err == nil {
+		release, err = reserve(addr)
+		if err == nil {
 			return addr, release, nil
 		}
 	}

@@ -92,10 +92,12 @@ func Need(t testing.TB, what string, check func() error) {
 func Program(t testing.TB, name string) (path string) {
 	t.Helper()
 	Need(t, filepath.Base(name), func() (err error) {
-		if path, err = exec.LookPath(name); err == nil {
+		path, err = exec.LookPath(name)
+		if err == nil {
 			return nil
 		}
-		if path, _ = exec.LookPath(filepath.Join("/usr/sbin", name)); path != "" {
+		path, _ = exec.LookPath(filepath.Join("/usr/sbin", name))
+		if path != "" {
 			return nil
 		}
 		return err

@@ -30,7 +30,8 @@ func newCentrifugeFor(host string, p Protocol) *centrifuge {
 		return newUserClient(host, p)
 	}
 	d := newCentrifuge(host)
-	if d.hasDeltas = p == Deltas; d.hasDeltas {
+	d.hasDeltas = p == Deltas
+	if d.hasDeltas {
 		d.options = `,"delta":"fossil"`
 	}
 	return d
@@ -135,7 +136,8 @@ func (d *centrifuge) parseNotice(body, line []byte) error {
 func (d *centrifuge) parseRecovered(reply []byte) (err error) {
 	_, rest, more := bytes.Cut(reply, []byte(`"publications":[`))
 	for more && err == nil {
-		if rest, err = d.parsePublication(rest); err == nil {
+		rest, err = d.parsePublication(rest)
+		if err == nil {
 			rest, more = bytes.CutPrefix(rest, []byte(","))
 		}
 	}

@@ -31,7 +31,8 @@ func (d *httpStreamSubscriber) request(key, more string) []byte {
 
 func (d *httpStreamSubscriber) next(buf []byte) (it item, n int, err error) {
 	if buf[0] == 'H' { // The HTTP response confirms the subscription. No other line begins with H.
-		if n, err = parseResponseHeaders(buf, "HTTP/1.1 200 "); n > 0 {
+		n, err = parseResponseHeaders(buf, "HTTP/1.1 200 ")
+		if n > 0 {
 			return item{kind: itemSubscribed}, n, nil
 		}
 		if err != nil {

@@ -63,7 +63,8 @@ func signJWT(user string, info []byte) string {
 // newUserClient returns a Centrifuge client for a protocol with users.
 func newUserClient(host string, p Protocol) *centrifuge {
 	d := newCentrifuge(host)
-	switch d.hasUsers = true; p {
+	d.hasUsers = true
+	switch p {
 	case Joins:
 		d.options = `,"join_leave":true`
 	case Devices:

@@ -132,12 +132,14 @@ func (d *deadlinesRun) readEvents(ctx context.Context) (tally Tally, last time.T
 	defer response.Body.Close()
 	for lines := json.NewDecoder(response.Body); len(waiting) > 0 && err == nil; {
 		var line struct{ Msg wakeEventJSON }
-		if err = lines.Decode(&line); err == nil && line.Msg.Type == "message.unacknowledged" {
+		err = lines.Decode(&line)
+		if err == nil && line.Msg.Type == "message.unacknowledged" {
 			last, err = time.Now(), line.Msg.record(waiting, &tally)
 			stall.Reset(2 * replyTimeout)
 		}
 	}
-	if tally.Lost = len(waiting); err != nil && !errors.Is(context.Cause(ctx), errStalled) {
+	tally.Lost = len(waiting)
+	if err != nil && !errors.Is(context.Cause(ctx), errStalled) {
 		return tally, last, fmt.Errorf("read events: %w", err)
 	}
 	return tally, last, nil
@@ -151,7 +153,8 @@ type wakeEventJSON struct {
 // record counts the event and removes its key from the map of waiting keys and their users.
 func (e *wakeEventJSON) record(waiting map[string]string, tally *Tally) error {
 	user, ok := waiting[e.Key]
-	if tally.Received++; !ok {
+	tally.Received++
+	if !ok {
 		tally.Duplicated++
 	} else if !slices.Equal(e.Users, []string{user}) {
 		return fmt.Errorf("the event for %s names the users %q, want %s", e.Key, e.Users, user)

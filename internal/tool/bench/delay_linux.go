@@ -147,7 +147,8 @@ func (t *preciseTimer) sleep(d time.Duration) (err error) {
 	}
 	after := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(d))}
 	closed := t.conn.Control(func(fd uintptr) { err = unix.TimerfdSettime(int(fd), 0, &after, nil) })
-	if err = cmp.Or(closed, err); err == nil {
+	err = cmp.Or(closed, err)
+	if err == nil {
 		_, err = t.file.Read(t.buf[:])
 	}
 	return err

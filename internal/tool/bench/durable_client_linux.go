@@ -42,7 +42,8 @@ func visitChunks(text []byte, stream int, visit func(receivedMessage)) error {
 		if i < 0 {
 			return nil
 		}
-		if text = text[i:]; len(text) < chunkSize {
+		text = text[i:]
+		if len(text) < chunkSize {
 			return fmt.Errorf("%w: %q", errMessage, text)
 		}
 		seq, _ := parseDigits(text[chunkSeqOffset:chunkDueOffset])

@@ -159,7 +159,8 @@ func (l *keysLoad) fill(ctx context.Context, perKey int) error {
 			}
 			for range perKey - int(l.acknowledged[key].Load()) {
 				w.keys[n] = key
-				if n++; n < len(w.keys) {
+				n++
+				if n < len(w.keys) {
 					continue
 				}
 				if err := l.write(ctx, w, n); err != nil {

@@ -26,7 +26,8 @@ func (cfg *OnlineConfig) run(ctx context.Context, s subject) (run FigureRun, err
 		return run, err
 	}
 	all, err := t.pushToEachConnection(ctx)
-	if run.Tally = all.tally; err != nil {
+	run.Tally = all.tally
+	if err != nil {
 		return run, err
 	}
 	online, err := cfg.measure(ctx, t, "online")

@@ -78,7 +78,8 @@ func (s *mqttSubscriber) hello(key string) []byte {
 
 func (s *mqttSubscriber) next(buf []byte) (it item, n int, err error) {
 	size, width := binary.Uvarint(buf[1:])
-	if n = 1 + width + int(size); width <= 0 || len(buf) < n {
+	n = 1 + width + int(size)
+	if width <= 0 || len(buf) < n {
 		return item{}, 0, nil
 	}
 	packet, body := buf[0], buf[1+width:n]

@@ -57,7 +57,8 @@ func natsDelivery(buf, line []byte, at int) (it item, n int, err error) {
 		return item{}, 0, fmt.Errorf("message with the head %.80q: %w", line, err)
 	}
 	end := at + size
-	if n = end + len("\r\n"); len(buf) < n {
+	n = end + len("\r\n")
+	if len(buf) < n {
 		return item{}, 0, nil
 	}
 	return item{kind: itemMessage, payload: buf[at:end]}, n, nil

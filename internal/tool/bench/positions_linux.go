@@ -90,7 +90,8 @@ func (t *trial) countReceipts(key string) (count int, err error) {
 				count++
 			}
 		}
-		if query = "&after=" + page.Next; page.Next == "" {
+		query = "&after=" + page.Next
+		if page.Next == "" {
 			return count, nil
 		}
 	}

@@ -80,7 +80,8 @@ func (p *publisher) awaitReplies(w pendingWrite) error {
 		if isReply {
 			left--
 		}
-		if p.in = p.in[n:]; n == 0 {
+		p.in = p.in[n:]
+		if n == 0 {
 			if err := p.read(); err != nil {
 				return fmt.Errorf("answer to a push: %w", err)
 			}

@@ -49,7 +49,8 @@ func newRetryingPublisher(admin string, size int, c clock) *retryingPublisher {
 func (p *retryingPublisher) run(ctx context.Context) {
 	defer p.http.CloseIdleConnections()
 	for i := 0; ctx.Err() == nil; i++ {
-		if p.err = p.pushWithRetries(context.WithoutCancel(ctx), p.keys[i%len(p.keys)]); p.err != nil {
+		p.err = p.pushWithRetries(context.WithoutCancel(ctx), p.keys[i%len(p.keys)])
+		if p.err != nil {
 			return
 		}
 	}

@@ -43,7 +43,8 @@ func startPushService(browsers int) (*pushService, error) {
 		return nil, err
 	}
 	var listener net.Listener
-	if err = writeCertificate(s.dir); err == nil {
+	err = writeCertificate(s.dir)
+	if err == nil {
 		listener, err = net.Listen("tcp", loopback(0))
 	}
 	if err != nil {

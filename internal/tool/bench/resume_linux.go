@@ -38,7 +38,8 @@ func (cfg *ResumeConfig) run(ctx context.Context, s subject, runName string) (ru
 	if err := cfg.buildBacklog(ctx, t); err != nil {
 		return run, err
 	}
-	if run, err = cfg.measure(ctx, t); ignoreStall(err) != nil {
+	run, err = cfg.measure(ctx, t)
+	if ignoreStall(err) != nil {
 		return run, err
 	}
 	all, err := t.pushToEachConnection(ctx)

@@ -119,7 +119,8 @@ func startDistantNodes(b *testing.B, binary, setup string, delay time.Duration) 
 			args = args[:len(args)-4] // Remove the flags for the cluster's secret and registry.
 		}
 		starting.Go(func() {
-			if nodes[i], errs[i] = start(b.Context(), "ops", binary, append(args, flags...)...); errs[i] == nil {
+			nodes[i], errs[i] = start(b.Context(), "ops", binary, append(args, flags...)...)
+			if errs[i] == nil {
 				b.Cleanup(nodes[i].stop)
 			}
 		})

@@ -79,7 +79,8 @@ func (t *trial) subscribeStalled(ctx context.Context, key string) (net.Conn, err
 	if t, ok := codec.(interactiveCodec); ok {
 		first = t.open()
 	}
-	if _, err = c.Write(first); err == nil {
+	_, err = c.Write(first)
+	if err == nil {
 		err = awaitSubscribed(c, codec, key)
 	}
 	if err != nil {

@@ -155,7 +155,8 @@ func (p *publisher) call(request []byte, parse func(buf []byte) (n int, err erro
 		if err != nil {
 			return err
 		}
-		if p.in = p.in[n:]; n > 0 {
+		p.in = p.in[n:]
+		if n > 0 {
 			return nil
 		}
 		if err := p.read(); err != nil {

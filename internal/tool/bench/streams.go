@@ -139,7 +139,8 @@ func (r *replyParser) messages() (all []item, n int, err error) {
 		r.array(2) // The only field is "msg", whose value is the payload.
 		r.bulk()
 		payload := r.bulk()
-		if n, err = r.result(); n == 0 || err != nil {
+		n, err = r.result()
+		if n == 0 || err != nil {
 			return nil, 0, err
 		}
 		id, err := parseID(text)

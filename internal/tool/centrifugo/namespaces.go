@@ -279,7 +279,8 @@ func (c channelOptions) translateDelivery() {
 		c.refuse("The only type of delta is fossil.", c.section+"allowed_delta_types")
 	}
 	// gopush sends deltas for all publications, so delta_publish needs no setting.
-	if c.has("delta_publish"); len(types) > 0 {
+	c.has("delta_publish")
+	if len(types) > 0 {
 		c.set("deltas", true)
 	}
 }

@@ -179,7 +179,8 @@ func (t *translation) translateHeaders(b *block) {
 	perProxy(t, "client's headers that any proxy got", func(p proxy) (string, string) {
 		own := map[string]bool{}
 		for _, name := range t.texts(p.common + "http_headers") {
-			if name = http.CanonicalHeaderKey(name); slices.Contains(strings.Fields(reservedHeaders), name) {
+			name = http.CanonicalHeaderKey(name)
+			if slices.Contains(strings.Fields(reservedHeaders), name) {
 				t.advise("gopush does not pass on the header "+name+". Check that the handlers work without it.", p.common+"http_headers")
 			} else {
 				own[name], passed[name] = true, true
@@ -195,7 +196,8 @@ func (t *translation) translateHeaders(b *block) {
 				t.refuse("The proxies have different values for the header "+name+", but all hooks of gopush get the same headers. "+
 					"Give each value a header of its own.", p.staticHeaders)
 			}
-			if static[name] = value; passed[name] {
+			static[name] = value
+			if passed[name] {
 				t.advise("Centrifugo prefers a client's header "+name+" to the static one, but gopush always sends the static one, to every hook. "+
 					"If a handler needs the client's value, remove the header from hooks.static_headers or rename it there.", p.staticHeaders)
 			}

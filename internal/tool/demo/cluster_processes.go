@@ -142,7 +142,8 @@ func freePorts(count int) (addrs []string, err error) {
 			continue
 		}
 		defer l.Close() // Keep all listeners open until the end, so that no port is chosen twice.
-		if addrs = append(addrs, l.Addr().String()); len(addrs) == count {
+		addrs = append(addrs, l.Addr().String())
+		if len(addrs) == count {
 			return addrs, nil
 		}
 	}

@@ -70,7 +70,8 @@ func withRun(ctx context.Context, cfg Config, prefix string, do func(context.Con
 	r := &run{cfg: cfg, dir: dir, lines: payloads(cfg.Text.Lines), progress: &progress{out: cfg.Out, terminal: cfg.Terminal}, fail: fail}
 	r.times = newPushTimes(cfg.Rooms, len(r.lines))
 	r.progress.printf("text: %s lines of %s", withCommas(len(r.lines)), cfg.Text.Name)
-	if err = do(ctx, r); ctx.Err() != nil {
+	err = do(ctx, r)
+	if ctx.Err() != nil {
 		err = context.Cause(ctx) // Report the cause, not the error that resulted from it.
 	}
 	return errors.Join(err, os.RemoveAll(dir))

@@ -150,7 +150,8 @@ func (n *node) crash(ctx context.Context) {
 
 func (n *node) restart(ctx context.Context) (err error) {
 	for range maxRestarts {
-		if err = n.start(ctx); err == nil || ctx.Err() != nil {
+		err = n.start(ctx)
+		if err == nil || ctx.Err() != nil {
 			return err
 		}
 		n.kill()

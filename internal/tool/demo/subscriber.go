@@ -57,7 +57,8 @@ func (s *subscriber) wait() { s.running.Wait() }
 
 func (s *subscriber) onConnect(after string) {
 	s.after, s.connectedAt, s.isConnected = after, s.group.pushTimes.now(), true
-	if s.connections++; s.connections == 1 {
+	s.connections++
+	if s.connections == 1 {
 		s.group.firstConnects <- struct{}{}
 	} else {
 		s.group.reconnects.Add(1)

@@ -103,7 +103,8 @@ func TestTallyAgreesWithItsDefinition(t *testing.T) {
 func countsOf(received []int) (c demo.Counts) {
 	times, latest := map[int]int{}, -1
 	for _, line := range received {
-		if times[line]++; times[line] > 1 {
+		times[line]++
+		if times[line] > 1 {
 			c.Duplicated++
 		} else if line < latest {
 			c.OutOfOrder++

@@ -68,7 +68,8 @@ func NewDir(programs, parent string) (*Dir, error) {
 	}
 	d := &Dir{Path: path, programs: programs, watchdog: exec.Command("sh", "-c", watchdogScript, "sh", path)}
 	detach(d.watchdog)
-	if err = chown(path); err == nil {
+	err = chown(path)
+	if err == nil {
 		d.lifeline, err = d.watchdog.StdinPipe()
 	}
 	if err == nil {

@@ -23,7 +23,8 @@ func CheckServiceAccess(configFile string, files []string) (warnings []string) {
 	for _, file := range files {
 		path := file
 		if !filepath.IsAbs(file) {
-			if path, _ = filepath.Abs(file); filepath.Dir(path) != dir {
+			path, _ = filepath.Abs(file)
+			if filepath.Dir(path) != dir {
 				path = filepath.Join(dir, file)
 			}
 		}

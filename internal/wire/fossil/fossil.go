@@ -40,7 +40,8 @@ func Patch(base, target []byte, o Options) []byte {
 	if done == 0 {
 		return nil
 	}
-	if patch = appendNumber(appendLiteral(patch, target[done:]), checksum(target), ';'); len(patch) >= len(target) {
+	patch = appendNumber(appendLiteral(patch, target[done:]), checksum(target), ';')
+	if len(patch) >= len(target) {
 		return nil
 	}
 	return patch

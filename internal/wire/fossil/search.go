@@ -63,7 +63,8 @@ func (s *search) searchRange(at, end, from, to int) (longest match) {
 			m := match{at: at, length: length}
 			m.from, _, patch = cutNumber(rest)
 			m.from += from
-			if s.add(m); m.length > longest.length {
+			s.add(m)
+			if m.length > longest.length {
 				longest = m
 			}
 		}

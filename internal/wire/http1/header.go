@@ -79,7 +79,8 @@ func canonicalize(buffer *[maxName]byte, name []byte) []byte {
 	for i, c := range name {
 		switch lower := c | caseBit; {
 		case lower >= 'a' && lower <= 'z':
-			if c = lower; beginsWord {
+			c = lower
+			if beginsWord {
 				c -= caseBit
 			}
 		case c != '-' && strings.IndexByte("0123456789!#$%&'*+.^_`|~", c) < 0:

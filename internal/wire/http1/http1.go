@@ -65,7 +65,8 @@ func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 		if !ok || line == nil {
 			return 0, ok
 		}
-		if n += size; len(line) == 0 {
+		n += size
+		if len(line) == 0 {
 			break
 		}
 		if !h.parseHeader(line) {
@@ -109,7 +110,8 @@ func (h *headerParser) parseRequestLine(line []byte) bool {
 	if !ok {
 		return false
 	}
-	if target, ok = bytes.CutSuffix(target, []byte(version)); !ok {
+	target, ok = bytes.CutSuffix(target, []byte(version))
+	if !ok {
 		return false
 	}
 	h.Path, h.Query, _ = bytes.Cut(target, []byte{'?'})

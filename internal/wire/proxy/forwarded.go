@@ -48,7 +48,8 @@ func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (clie
 func rightmostUntrusted(peer netip.Addr, hops []string, trusted func(netip.Addr) bool) netip.Addr {
 	client := peer
 	for i := len(hops) - 1; i >= 0; i-- {
-		if client = parseHop(hops[i]); !client.IsValid() || !trusted(client) {
+		client = parseHop(hops[i])
+		if !client.IsValid() || !trusted(client) {
 			break
 		}
 	}

@@ -130,7 +130,8 @@ func TestCommandRoundTrip(t *testing.T) {
 		if err != nil || n != len(wire) || cmp.Diff(want, toStrings(out)) != "" {
 			t.Fatalf("ParseCommand(%q) = %q, %d, %v", wire, out, n, err)
 		}
-		if _, _, err = resp.ParseCommand(nil, wire, resp.Limits{MaxArgs: 20, MaxArgBytes: 100, MaxBytes: len(wire) - 1}); err == nil {
+		_, _, err = resp.ParseCommand(nil, wire, resp.Limits{MaxArgs: 20, MaxArgBytes: 100, MaxBytes: len(wire) - 1})
+		if err == nil {
 			t.Fatalf("ParseCommand(%q) took %d bytes with a limit one below", wire, len(wire))
 		}
 	})

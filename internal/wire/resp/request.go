@@ -45,7 +45,8 @@ func parseArray(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	count, n := parseShortHeader(buf)
 	if n == 0 {
 		var err error
-		if count, n, err = parseAnyHeader(buf, true); n == 0 || err != nil {
+		count, n, err = parseAnyHeader(buf, true)
+		if n == 0 || err != nil {
 			return out, 0, err
 		}
 	}
@@ -59,7 +60,8 @@ func parseArray(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 		}
 		if head == 0 {
 			var err error
-			if length, head, err = parseAnyHeader(buf[n:], false); head == 0 || err != nil {
+			length, head, err = parseAnyHeader(buf[n:], false)
+			if head == 0 || err != nil {
 				return out, 0, err
 			}
 		}

@@ -31,7 +31,8 @@ func parseBody(buf []byte, head, length int) (data []byte, size int, err error) 
 	if len(buf) <= end {
 		return nil, 0, nil
 	}
-	if size, err = parseLineEnd(buf, end); size == 0 || err != nil {
+	size, err = parseLineEnd(buf, end)
+	if size == 0 || err != nil {
 		return nil, 0, err
 	}
 	return buf[head:end:end], size, nil

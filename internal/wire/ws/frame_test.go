@@ -42,7 +42,8 @@ func TestAppendFrame(t *testing.T) {
 func TestAppendMaskedDoesNotModifyPayload(t *testing.T) {
 	t.Parallel()
 	payload := []byte("Hello")
-	if ws.AppendMasked(nil, ws.Text, false, [4]byte{1, 2, 3, 4}, payload); string(payload) != "Hello" {
+	ws.AppendMasked(nil, ws.Text, false, [4]byte{1, 2, 3, 4}, payload)
+	if string(payload) != "Hello" {
 		t.Errorf("AppendMasked changed its payload to %q", payload)
 	}
 }

@@ -104,7 +104,8 @@ func (p *Parser) finishMessage(op Op, compressed bool, data []byte) (msg Message
 // message in CloseError.Start.
 func (p *Parser) tooBigWithStart(_ Op, compressed bool, start []byte) error {
 	err := tooBigError(p.MaxMessage)
-	if err.Start = start; compressed {
+	err.Start = start
+	if compressed {
 		err.Start = p.inflater.inflateStart(start, p.MaxMessage)
 	}
 	return err

@@ -36,7 +36,8 @@ func New() (*Lab, error) {
 		return nil, err
 	}
 	l := &Lab{home: home, delayer: newDelayer()}
-	if l.switchNS, err = unshare(home); err == nil {
+	l.switchNS, err = unshare(home)
+	if err == nil {
 		err = l.switchNS.ip("link add switch type bridge\nlink set switch up")
 	}
 	if err != nil {

@@ -103,7 +103,8 @@ func (all erasures) removeFrom(e event) (isNamed, isNeeded bool) {
 		return true, false
 	}
 	isErased := func(user string) bool { return all[user] != 0 && e.id <= all[user]+wakeUpMargin }
-	if isNamed = isErased(e.text("sender")); isNamed {
+	isNamed = isErased(e.text("sender"))
+	if isNamed {
 		e.dropText()
 	}
 	users := e.users()

@@ -150,7 +150,8 @@ func (k *Keeper) runRounds(ctx context.Context) {
 		for _, r := range requests {
 			r.done <- err
 		}
-		if failures++; err == nil || errors.Is(err, events.ErrNotLeader) {
+		failures++
+		if err == nil || errors.Is(err, events.ErrNotLeader) {
 			failures = 0
 		} else if failures == toleratedFailures {
 			k.cfg.Log.Warn("old events and the texts of deleted messages are removed late", "err", err)
@@ -231,7 +232,8 @@ func (k *Keeper) eachPage(ctx context.Context, after, last int64, f func(context
 	for after < last {
 		err := k.step(ctx, func(ctx context.Context) error {
 			page, err := k.cfg.Store.Range(ctx, events.Key, after+1, last, false, pageEvents, pageBytes)
-			if after = last; err != nil || len(page) == 0 {
+			after = last
+			if err != nil || len(page) == 0 {
 				return err
 			}
 			after = page[len(page)-1].ID

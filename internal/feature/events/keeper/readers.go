@@ -34,12 +34,14 @@ func (r *round) findReaders(ctx context.Context) (all readers, err error) {
 		}
 	}
 	if !all.hasWebhook {
-		if all.done = math.MaxInt64; len(all.groups) == 0 {
+		all.done = math.MaxInt64
+		if len(all.groups) == 0 {
 			all.done = message.IDAt(time.Now().Add(-assumedDelay))
 		}
 	}
 	for _, g := range all.groups {
-		if all.done = min(all.done, g.Last); g.Pending == 0 {
+		all.done = min(all.done, g.Last)
+		if g.Pending == 0 {
 			continue
 		}
 		pending, err := r.cfg.Store.Pending(ctx, events.Key, g.Name)

@@ -31,7 +31,8 @@ func (r *round) trim(ctx context.Context) error {
 	err := r.step(ctx, func(ctx context.Context) error { return r.warnGroups(ctx, minID) })
 	// Events that were stored during this round are not in the index, and stay.
 	for removed, minID := r.info.First, min(minID, r.info.Last+1); removed != 0 && removed < minID; r.index.dropBelow(removed) {
-		if removed = minID; len(r.index.chunks) > trimChunks {
+		removed = minID
+		if len(r.index.chunks) > trimChunks {
 			removed = min(minID, r.index.chunks[trimChunks].last+1)
 		}
 		if trimErr := r.trimBelow(ctx, removed); trimErr != nil {

@@ -86,7 +86,8 @@ type withdrawal struct {
 // withdraw adds e to w. If isNeeded is true and a reader may not have got e, the present members of
 // e are stored again.
 func (r *round) withdraw(w *withdrawal, e event, isNeeded bool) {
-	if w.ids = append(w.ids, e.id); isNeeded && e.id > r.readers.done {
+	w.ids = append(w.ids, e.id)
+	if isNeeded && e.id > r.readers.done {
 		w.copies = append(w.copies, e)
 	}
 }

@@ -36,7 +36,8 @@ func (a *Audience) Walk(ctx context.Context, key string, visit func(Page) error)
 		if err := w.visitUsers(ctx, found[0].Users); err != nil {
 			return err
 		}
-		if q.From = found[0].Next; q.From == "" {
+		q.From = found[0].Next
+		if q.From == "" {
 			return w.visitPage(ctx, w.last)
 		}
 	}

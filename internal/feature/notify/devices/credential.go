@@ -40,7 +40,8 @@ const maxMetaBytes = 4 << 10
 func (s *Service) newCredential(client grant.Grant) (c Credential, err error) {
 	pass := client.Pass()
 	c = credentialOf(pass.Bearer)
-	switch c.IsListed = client.Claim().IsListed; {
+	c.IsListed = client.Claim().IsListed
+	switch {
 	case auth.IsRegistered(pass):
 		c.TokenHash = pass.Hash[:]
 	case c.IsListed, pass.Proof() == message.TokenProof:

@@ -56,7 +56,8 @@ func (s *Service) DetectPhones(ctx context.Context) {
 	for ; !s.tracksMembers() && ctx.Err() == nil; sleep.For(ctx, time.Second) {
 		readCtx, cancel := s.withStoreTimeout(ctx)
 		index, err := s.registry.listPhoneItems(readCtx, "i", 1)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			s.hadPhones.CompareAndSwap(false, len(index) > 0)
 			return
 		}
@@ -138,10 +139,12 @@ func (s *Service) Join(ctx context.Context, g grant.Grant, user string, items ..
 		return err
 	}
 	it, payer := s.memberItem(memberName(UserID(user), "j", g.Key()), max(m.Returned, m.LastRemoval())), quota.Owner{User: user}
-	if it.Value = tokenHash; s.cfg.Quota.Check(payer, quota.Positions) == nil {
+	it.Value = tokenHash
+	if s.cfg.Quota.Check(payer, quota.Positions) == nil {
 		s.cfg.Quota.Charge(payer, quota.Item(quota.Positions, g.Key(), &it))
 		// A full store must not keep a client from subscribing. Its next request tries again.
-		if err = s.cfg.Store.PutItems(ctx, []store.Item{it}); errors.Is(err, message.ErrUnavailable) {
+		err = s.cfg.Store.PutItems(ctx, []store.Item{it})
+		if errors.Is(err, message.ErrUnavailable) {
 			return nil
 		}
 	}

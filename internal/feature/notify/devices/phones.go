@@ -127,7 +127,8 @@ func (r registry) putPhone(ctx context.Context, p, old *Device) (rival *Device, 
 	if old != nil {
 		p.Renewed = max(p.Renewed, old.Renewed+1) // Another node's clock may be ahead.
 	}
-	if p.Since = p.Renewed; old != nil && old.ID == p.ID {
+	p.Since = p.Renewed
+	if old != nil && old.ID == p.ID {
 		// A renewal keeps the secret, because the answer to this request may get lost.
 		p.Since, p.Secret = old.Since, old.Secret
 	}

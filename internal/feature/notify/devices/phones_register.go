@@ -96,7 +96,8 @@ func (s *Service) RemoveGone(ctx context.Context, sub *Device, a provider.Answer
 	if current == nil || current.Renewed != sub.Renewed {
 		return false, err
 	}
-	if err = s.announce(ctx, "phone.removed", sub, phoneEvent{Reason: a.Reason, version: sub.Renewed}); err == nil {
+	err = s.announce(ctx, "phone.removed", sub, phoneEvent{Reason: a.Reason, version: sub.Renewed})
+	if err == nil {
 		err = s.registry.remove(ctx, sub)
 	}
 	return err == nil, err

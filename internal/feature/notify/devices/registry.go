@@ -137,7 +137,8 @@ func (r registry) eachPage(ctx context.Context, key, prefix string, visit func(c
 		if len(page) > 0 {
 			after, err = string(page[len(page)-1].ID), visit(pageCtx, page)
 		}
-		if cancel(); err != nil || len(page) < pageSize {
+		cancel()
+		if err != nil || len(page) < pageSize {
 			return err
 		}
 	}
@@ -152,8 +153,11 @@ func (r registry) remove(ctx context.Context, subscriptions ...*Device) error {
 	for _, s := range subscriptions {
 		if s.ID.IsPhone() {
 			items, index = append(items, s.phoneItem(s.ID.tokenName())), append(index, s.phoneItem(s.ID.indexName()))
-		} else if items = append(items, s.item()); len(s.ID) == subscriptionIDBytes {
-			index = append(index, s.indexItem())
+		} else {
+			items = append(items, s.item())
+			if len(s.ID) == subscriptionIDBytes {
+				index = append(index, s.indexItem())
+			}
 		}
 	}
 	if err := r.items.DeleteItems(ctx, items); err != nil {
@@ -185,7 +189,8 @@ func (r registry) removeOfOwner(ctx context.Context, owner, browser string) erro
 		}
 		var page []*Device
 		for _, it := range index {
-			if from = store.NameAfter(it.Name); len(it.Name) > browserBytes {
+			from = store.NameAfter(it.Name)
+			if len(it.Name) > browserBytes {
 				page = append(page, &Device{key: it.Name[browserBytes:], ID: ID(owner + it.Name[:browserBytes]), Renewed: it.Version})
 			}
 		}

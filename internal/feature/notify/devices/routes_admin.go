@@ -54,7 +54,8 @@ func (s *Service) serveList(r *http.Request) (any, error) {
 	}
 	limit := defaultListSize
 	if q.Has("limit") {
-		if limit, _ = strconv.Atoi(q.Get("limit")); limit < 1 || limit > maxListSize {
+		limit, _ = strconv.Atoi(q.Get("limit"))
+		if limit < 1 || limit > maxListSize {
 			return nil, web.BadParameter("limit is a number from 1 to %d", maxListSize)
 		}
 	}

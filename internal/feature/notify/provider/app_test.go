@@ -17,7 +17,8 @@ func TestWrongServiceLosesNeitherTokenNorNotification(t *testing.T) {
 			if other == f.app.Name {
 				continue
 			}
-			if f.token = phonemock.Token(other, "phone"); f.app.Service == "fcm" {
+			f.token = phonemock.Token(other, "phone")
+			if f.app.Service == "fcm" {
 				f.Fail(f.token, 400, "INVALID_ARGUMENT")
 			} else {
 				f.Unregister(f.token)

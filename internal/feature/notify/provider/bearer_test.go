@@ -12,7 +12,8 @@ func TestSlowRenewalDelaysNobodyWhileTheTokenIsValid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests := 0
 		b := newBearer(0, func(context.Context) (string, time.Duration, error) {
-			if requests++; requests == 1 {
+			requests++
+			if requests == 1 {
 				return "first", time.Hour, nil
 			}
 			time.Sleep(oauthTimeout)

@@ -48,7 +48,8 @@ func TestTokenIsUsedUntilItExpiresIfRenewalsFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests := 0
 		b := newBearer(0, func(context.Context) (string, time.Duration, error) {
-			if requests++; requests > 1 {
+			requests++
+			if requests > 1 {
 				return "", 0, context.DeadlineExceeded
 			}
 			return "first", time.Hour, nil

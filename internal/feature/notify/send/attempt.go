@@ -102,8 +102,11 @@ func (a *attempt) prepare(ctx context.Context, position int64) (n *provider.Noti
 	defer cancel()
 	if a.IsBadge {
 		n = a.queue.newNotification(a.device, nil)
-	} else if n, err = a.prepareMessage(ctx, position); n == nil {
-		return nil, err
+	} else {
+		n, err = a.prepareMessage(ctx, position)
+		if n == nil {
+			return nil, err
+		}
 	}
 	n.Badge, err = a.readBadge(ctx)
 	if a.IsBadge && n.Badge == nil {

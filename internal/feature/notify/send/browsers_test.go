@@ -130,7 +130,8 @@ func TestRemovalDuringASlowConnectStopsTheRequest(t *testing.T) {
 		verdict, err := a.recheck(t.Context(), a.target())
 		f.must(err)
 		answer := a.queue.send(t.Context(), f.newNotification(verdict.Device, &m), grant.ForBackend("room"), func() error { return a.confirm(t.Context(), a.target()) })
-		if server.Close(); !errors.Is(answer.Err, audience.ErrUnsubscribed) || received.Load() > 0 {
+		server.Close()
+		if !errors.Is(answer.Err, audience.ErrUnsubscribed) || received.Load() > 0 {
 			t.Errorf("with HTTP/2 = %v, the answer is %+v, and the service has got %d bytes", http2, answer, received.Load())
 		}
 	}

@@ -30,7 +30,8 @@ var errUnconfirmed = errors.New("the subscription cannot be confirmed")
 // call.
 func (a *attempt) confirm(ctx context.Context, target audience.Target) error {
 	verdict, err := a.recheck(ctx, target)
-	if err = cmp.Or(err, verdict.Err); err == nil {
+	err = cmp.Or(err, verdict.Err)
+	if err == nil {
 		err = a.queue.cfg.Audience.CheckCredential(ctx, target.Key, &verdict.Device.Credential)
 	}
 	if err != nil {

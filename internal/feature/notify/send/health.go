@@ -67,7 +67,8 @@ func (h *health) note(a provider.Answer, backoff time.Duration) {
 		h.failures++
 		h.failFor(a.Err, min(max(2*backoff, a.RetryAfter), 4*maxBackoff)+retryMargin)
 	case provider.Refused:
-		if h.failures++; h.failures >= minRefusals {
+		h.failures++
+		if h.failures >= minRefusals {
 			h.failFor(a.Err, 2*maxBackoff)
 		}
 	}

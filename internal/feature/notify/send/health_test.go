@@ -18,7 +18,8 @@ func TestTicketsDoNotHideFailedReceipts(t *testing.T) {
 	if h.err() == nil {
 		t.Error("the service counts as healthy although all its receipts have failed")
 	}
-	if h.note(provider.Answer{Outcome: provider.Accepted, IsReceipt: true}, 0); h.err() != nil {
+	h.note(provider.Answer{Outcome: provider.Accepted, IsReceipt: true}, 0)
+	if h.err() != nil {
 		t.Errorf("after a good receipt, the error is %v", h.err())
 	}
 }

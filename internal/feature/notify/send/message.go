@@ -27,7 +27,8 @@ func (a *attempt) findMessage(ctx context.Context, g grant.Grant, position int64
 	m, err := grant.Use(g, grant.Subscribe, func(string) (*message.Message, error) {
 		for _, ids := range a.spans() {
 			s := search{attempt: a, ids: ids, newest: math.MaxInt64, through: max(position, ids.First-1)}
-			if s.find(ctx); s.isOver() {
+			s.find(ctx)
+			if s.isOver() {
 				return s.found, s.err
 			}
 		}
@@ -57,7 +58,8 @@ func (s *search) isOver() bool { return s.found != nil || s.err != nil }
 func (s *search) find(ctx context.Context) {
 	if s.through < s.ids.First {
 		var first *message.Message
-		if first, s.err = s.readFirst(ctx); first != nil {
+		first, s.err = s.readFirst(ctx)
+		if first != nil {
 			s.consider(ctx, first, s.ids.First)
 		}
 	}
@@ -78,7 +80,8 @@ func (s *search) readFirst(ctx context.Context) (*message.Message, error) {
 		if err != nil || len(found) == 0 {
 			return nil, err
 		}
-		if s.newest = found[0].ID; s.newest == s.ids.First {
+		s.newest = found[0].ID
+		if s.newest == s.ids.First {
 			return &found[0], nil
 		}
 	}
@@ -114,7 +117,8 @@ func (s *search) visitHole(ctx context.Context, id int64) {
 	}
 	s.hasHoles = true
 	var m *message.Message
-	if m, s.err = s.messages.Successor(ctx, s.Key, id); m != nil {
+	m, s.err = s.messages.Successor(ctx, s.Key, id)
+	if m != nil {
 		s.consider(ctx, m, id)
 	}
 }
@@ -146,7 +150,8 @@ func (s *search) consider(ctx context.Context, m *message.Message, cause int64) 
 		return // That message has its own job.
 	}
 	var skip notify.Skip
-	if skip, s.err = s.judge(ctx, m, cause); skip == "" && s.err == nil {
+	skip, s.err = s.judge(ctx, m, cause)
+	if skip == "" && s.err == nil {
 		s.found = m
 	}
 	s.skip = cmp.Or(s.skip, skip)

@@ -130,7 +130,8 @@ func (q *queue) handleFailedReceipts(ctx context.Context, p *jobs.Page, failed [
 	}
 	var attempts []*attempt
 	for i, r := range failed {
-		if r.device = verdicts[i].Device; r.device != nil {
+		r.device = verdicts[i].Device
+		if r.device != nil {
 			_, r.fingerprint = q.provider()
 			r.handleAnswer(ctx, r.answer)
 			attempts = append(attempts, r.attempt)

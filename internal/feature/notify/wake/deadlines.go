@@ -120,7 +120,8 @@ func decodeDeadlines(b []byte) (misses int, deadlines []message.Deadline, err er
 		}
 		id := int64(binary.BigEndian.Uint64(b))
 		delay, n := binary.Uvarint(b[8:])
-		if b = b[8+max(n, 0):]; n <= 0 || len(b) == 0 || int(b[0]) >= len(b) {
+		b = b[8+max(n, 0):]
+		if n <= 0 || len(b) == 0 || int(b[0]) >= len(b) {
 			return 0, nil, errMalformed
 		}
 		end := 1 + int(b[0])

@@ -221,7 +221,8 @@ func (d *decision) dropDismissed(ctx context.Context, id int64, users []string) 
 		if user == d.audience.InboxOwner {
 			d.ownerMuteEnd = dismissal.MuteEnd
 		}
-		if d.reached[user] = max(d.reached[user], dismissal.Through); !dismissal.IsDismissed {
+		d.reached[user] = max(d.reached[user], dismissal.Through)
+		if !dismissal.IsDismissed {
 			rest = append(rest, user)
 		}
 	}

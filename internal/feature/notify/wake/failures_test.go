@@ -66,7 +66,8 @@ func (*rooms) IsOn() bool { return true }
 func (r *rooms) readMembers(key string) (audience.Page, error) {
 	p := audience.Page{Members: map[string]int64{}}
 	for _, user := range r.members {
-		if p.Members[user] = 0; key == "urgent" { // This key has only one member.
+		p.Members[user] = 0
+		if key == "urgent" { // This key has only one member.
 			break
 		}
 	}

@@ -27,7 +27,8 @@ const (
 func (s *Service) handleGroup(ctx context.Context, keys []*dueKey, isInBulkLane bool) error {
 	var decisions []*decision
 	for i, loaded := range notify.Isolate(ctx, keys, s.loadDecisions) {
-		if keys[i].err = loaded.Err; loaded.Value != nil {
+		keys[i].err = loaded.Err
+		if loaded.Value != nil {
 			decisions = append(decisions, loaded.Value)
 		} else {
 			keys[i].isLarge = loaded.Err == nil

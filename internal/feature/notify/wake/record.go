@@ -122,7 +122,8 @@ func (s *Service) Reports(ctx context.Context, key string, from, to int64) (repo
 	records = slices.DeleteFunc(records, func(r Record) bool { return r.Message > to || r.Last < from })
 	for _, r := range slices.Concat(records[max(0, len(records)-maxReports):], later[:min(len(later), maxLaterReports)]) {
 		report := Report{Record: r}
-		if report.Results, err = s.readResults(ctx, &r); err == nil {
+		report.Results, err = s.readResults(ctx, &r)
+		if err == nil {
 			err = s.addWebhookResult(ctx, &report)
 		}
 		if err != nil {

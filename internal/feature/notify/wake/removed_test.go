@@ -25,7 +25,8 @@ func TestRecordedWakeUpDoesNotBringBackARemovedUser(t *testing.T) {
 		defer f.mu.Unlock()
 		messages := map[string]bool{}
 		for _, e := range f.events {
-			if messages[e.Message] = true; !slices.Equal(e.Users, []string{"stays"}) {
+			messages[e.Message] = true
+			if !slices.Equal(e.Users, []string{"stays"}) {
 				t.Fatalf("an event names %q, want only the user who stays", e.Users)
 			}
 		}

@@ -36,7 +36,8 @@ func TestReplacingNeitherLosesNorPostponesNorAddsWakeUps(t *testing.T) {
 			}
 			time.Sleep(outage + 2*delay)
 			got, err := f.Reports(t.Context(), key, 0, slices.Max(f.ids))
-			if f.must(err); len(got) != len(want) {
+			f.must(err)
+			if len(got) != len(want) {
 				t.Fatalf("with an outage of %v, there are %d wake-ups, want %d", outage, len(got), len(want))
 			}
 			for i, r := range got {

@@ -28,7 +28,8 @@ func (s *Service) saveWakeUps(ctx context.Context, decisions []*decision) error 
 	var b batch
 	for _, d := range decisions {
 		for _, w := range d.wakeUps {
-			if s.addToBatch(&b, d, w); b.bytes < maxBatchBytes {
+			s.addToBatch(&b, d, w)
+			if b.bytes < maxBatchBytes {
 				continue
 			}
 			if err := s.saveBatch(ctx, &b); err != nil {
@@ -51,7 +52,8 @@ func (d *decision) retention() time.Duration {
 
 func (s *Service) addToBatch(b *batch, d *decision, w *wakeUp) {
 	record := w.item(d.retention())
-	if b.bytes += len(record.Value); !w.isRepeat {
+	b.bytes += len(record.Value)
+	if !w.isRepeat {
 		b.records = append(b.records, record)
 		b.bounds = w.appendBounds(b.bounds, &record)
 		if sender := w.details.Sender; sender != "" {

@@ -100,7 +100,8 @@ func (f *fixture) append(_ context.Context, all ...events.Event) error {
 	for i := range all {
 		var e event
 		text, err := all[i].Encode()
-		if err = errors.Join(err, json.Unmarshal(text, &e)); err != nil || e.Users == nil {
+		err = errors.Join(err, json.Unmarshal(text, &e))
+		if err != nil || e.Users == nil {
 			f.t.Errorf("the event %.200s: %v", text, err)
 		}
 		f.events = append(f.events, e)
@@ -179,7 +180,8 @@ func TestBusyRoomWakesEachUserOncePerDeadline(t *testing.T) {
 	run(t, []string{"away", "leaves", "stays"}, func(f *fixture) {
 		for i := range 10 {
 			f.push("")
-			if f.acknowledge("stays"); i < 2 {
+			f.acknowledge("stays")
+			if i < 2 {
 				f.acknowledge("leaves")
 			}
 			time.Sleep(7 * time.Second)
@@ -233,7 +235,8 @@ func TestRepeatsAreIdentical(t *testing.T) {
 		f.push("")
 		f.expectAfter(delay+500*time.Millisecond, "0-0 [a b]")
 		f.acknowledge("a")
-		if time.Sleep(20 * time.Second); !errors.Is(f.Stats.Err(), store.ErrUnknown) {
+		time.Sleep(20 * time.Second)
+		if !errors.Is(f.Stats.Err(), store.ErrUnknown) {
 			f.t.Errorf("Err() = %v, want the cause of the delay", f.Stats.Err())
 		}
 		f.locked(func() { f.failure = nil })
@@ -348,7 +351,8 @@ func TestRepeatedWakeUpOfALargeRoomKeepsItsEvents(t *testing.T) {
 		eventOf := map[string]string{}
 		for _, e := range f.events {
 			for _, user := range e.Users {
-				if eventOf[user] = cmp.Or(eventOf[user], e.ID); eventOf[user] != e.ID {
+				eventOf[user] = cmp.Or(eventOf[user], e.ID)
+				if eventOf[user] != e.ID {
 					f.t.Fatalf("%s is woken by two events", user)
 				}
 			}

@@ -31,7 +31,8 @@ func newAnswer(r *http.Request, response *http.Response, body []byte) provider.A
 		a.RetryAfter = cmp.Or(a.RetryAfter, fcmRetryAfter)
 	}
 	text := strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
-	if a.Reason = provider.Sanitize(findReason(header, body), r.URL.RequestURI()+" "+r.Header.Get("Authorization")); a.Reason != "" {
+	a.Reason = provider.Sanitize(findReason(header, body), r.URL.RequestURI()+" "+r.Header.Get("Authorization"))
+	if a.Reason != "" {
 		text += " (" + a.Reason + ")"
 	}
 	a.Err = fmt.Errorf("the response was %s%s", text, adviceFor(status))

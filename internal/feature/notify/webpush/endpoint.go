@@ -153,7 +153,8 @@ var (
 // isPublic reports whether a is an address on the internet.
 func isPublic(a netip.Addr) bool {
 	// A NAT64 address embeds an IPv4 address, so check that address.
-	if a = a.Unmap(); nat64.Contains(a) {
+	a = a.Unmap()
+	if nat64.Contains(a) {
 		a = netip.AddrFrom4([4]byte(a.AsSlice()[12:]))
 	}
 	isSpecial := slices.ContainsFunc(specialNetworks, func(p netip.Prefix) bool { return p.Contains(a) })

@@ -16,8 +16,11 @@ func translatePattern(pattern string) (translated []string, err error) {
 		pending = pending[1:]
 		if alternatives := expandBraces(next); alternatives == nil {
 			translated = append(translated, translateClasses(next))
-		} else if pending = append(alternatives, pending...); len(translated)+len(pending) > maxAlternatives {
-			return nil, newError(codeBadRequest, "the braces in pattern have more than %d combinations", maxAlternatives)
+		} else {
+			pending = append(alternatives, pending...)
+			if len(translated)+len(pending) > maxAlternatives {
+				return nil, newError(codeBadRequest, "the braces in pattern have more than %d combinations", maxAlternatives)
+			}
 		}
 	}
 	return translated, nil

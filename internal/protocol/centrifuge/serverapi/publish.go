@@ -87,7 +87,8 @@ func (a *API) publishLeading(ctx context.Context, commands []command) []reply {
 			break
 		}
 		var p publication
-		if p.params, p.err = parsePublish(c.Params); p.err == nil {
+		p.params, p.err = parsePublish(c.Params)
+		if p.err == nil {
 			p.key = p.params.Channel
 		}
 		all = append(all, p)

@@ -62,7 +62,8 @@ func TestPushPrivates(t *testing.T) {
 	args := CometPushPrivatesArgs{Keys: []string{"a", "", "b", "a", "bad\x00"}, Msg: []byte(`"m"`), Expire: 60}
 	var reply CometPushPrivatesResp
 	call(t, c, "CometRPC.PushPrivates", &args, &reply, "")
-	if slices.Sort(reply.FKeys); !slices.Equal(reply.FKeys, []string{"bad\x00"}) {
+	slices.Sort(reply.FKeys)
+	if !slices.Equal(reply.FKeys, []string{"bad\x00"}) {
 		t.Errorf("FKeys = %q, want the one that is no key", reply.FKeys)
 	}
 	for _, key := range []string{"a", "b"} {

@@ -123,7 +123,8 @@ func TestCloseAnswersCallsInProgress(t *testing.T) {
 	default:
 	}
 	close(n.release)
-	if <-push.Done; push.Error != nil {
+	<-push.Done
+	if push.Error != nil {
 		t.Errorf("a push that was in progress: %v, want an answer", push.Error)
 	}
 	<-closed

@@ -83,7 +83,8 @@ func (f *frameReader) next() bool {
 	if f.err != nil {
 		return false
 	}
-	if f.err = f.read(); f.err != nil {
+	f.err = f.read()
+	if f.err != nil {
 		f.closeReason = f.classifyError()
 		return false
 	}

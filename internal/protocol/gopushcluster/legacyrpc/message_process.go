@@ -56,10 +56,12 @@ func (o *messageProcessClient) do(ctx context.Context, method string, args, repl
 			if client, err = o.connect(ctx, addr); err != nil {
 				break
 			}
-			if err = call(ctx, client, method, args, reply); err == nil || errors.As(err, new(rpc.ServerError)) {
+			err = call(ctx, client, method, args, reply)
+			if err == nil || errors.As(err, new(rpc.ServerError)) {
 				return err
 			}
-			if o.discardClient(client); ctx.Err() != nil {
+			o.discardClient(client)
+			if ctx.Err() != nil {
 				return err
 			}
 		}

@@ -80,7 +80,8 @@ func (c *call) parseKillOption(k *killFilter, option, value []byte) (ok bool) {
 		}
 		match = func(client *Client) bool { return client.ID == id }
 	case equalFold(option, "TYPE"):
-		if match, ok = c.parseTypeFilter(value); !ok {
+		match, ok = c.parseTypeFilter(value)
+		if !ok {
 			return false
 		}
 	case equalFold(option, "ADDR"):

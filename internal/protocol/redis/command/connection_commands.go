@@ -197,7 +197,8 @@ func (c *call) checkToken(key, token string, writeReply func(*reply), then func(
 	server, user := c.server, c.session.Identity().User
 	c.scheduleThen(func(ctx context.Context, r *reply) func(*Session) {
 		o := authorizedKey{key: key, token: token}
-		switch server.authorize(ctx, &o); {
+		server.authorize(ctx, &o)
+		switch {
 		case user != "" && o.pass.User() != "" && o.pass.User() != user:
 			r.error("WRONGPASS the token names another user than the earlier tokens of this connection")
 			return nil

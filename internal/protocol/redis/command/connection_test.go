@@ -109,7 +109,8 @@ func TestRESP2SubscriberModeRestrictsCommands(t *testing.T) {
 		row{"RESET", "+RESET"},
 		row{"ECHO x", "$1\r\nx"},
 	)
-	if c.send("HELLO 3"); !c.session.RESP3() {
+	c.send("HELLO 3")
+	if !c.session.RESP3() {
 		t.Fatal("HELLO 3 did not begin RESP3")
 	}
 	c.wantReplies(

@@ -82,7 +82,8 @@ func (k *fakeKeys) Keys(_ context.Context, _, cursor string, limit int) (keys []
 			keys = append(keys, key)
 		}
 	}
-	if slices.Sort(keys); len(keys) > limit {
+	slices.Sort(keys)
+	if len(keys) > limit {
 		keys = keys[:limit]
 		next = keys[limit-1]
 	}
@@ -250,7 +251,8 @@ func (c *peer) applyStep(reply []byte) string {
 		reply = append(reply, c.runWork()...)
 	case command.Subscribe:
 		for _, name := range s.Names {
-			if c.names[s.SubscriptionKind] = append(c.names[s.SubscriptionKind], string(name)); true {
+			c.names[s.SubscriptionKind] = append(c.names[s.SubscriptionKind], string(name))
+			if true {
 				c.updateCounts()
 			}
 			reply = c.session.AppendSubscribed(reply, s.SubscriptionKind, false, name)

@@ -306,7 +306,8 @@ func (g *gateway) wake() {
 		}
 		before := len(c.out)
 		var found bool
-		if c.out, found = c.wait.Try(context.Background(), c.out, c.wait.after); found {
+		c.out, found = c.wait.Try(context.Background(), c.out, c.wait.after)
+		if found {
 			if c.wait.mute {
 				c.out = c.out[:before]
 			}

@@ -187,7 +187,8 @@ func parseAutoClaim(args [][]byte, claim *message.PendingClaim) (from int64, cou
 		return 0, 0, "ERR Invalid min-idle-time argument for XAUTOCLAIM"
 	}
 	claim.MinIdle = milliseconds(idle)
-	if from, problem = parseFrom(args[1]); problem != "" {
+	from, problem = parseFrom(args[1])
+	if problem != "" {
 		return 0, 0, problem
 	}
 	count = 100

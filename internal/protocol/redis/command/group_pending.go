@@ -110,13 +110,16 @@ func parsePending(args [][]byte) (f message.PendingFilter, consumer [][]byte, pr
 		f.MinIdle, args = milliseconds(idle), args[2:]
 	}
 	var ok bool
-	if f.Count, ok = parseCount(args[2]); !ok {
+	f.Count, ok = parseCount(args[2])
+	if !ok {
 		return f, nil, textNoNumber
 	}
-	if f.From, problem = parseFrom(args[0]); problem != "" {
+	f.From, problem = parseFrom(args[0])
+	if problem != "" {
 		return f, nil, problem
 	}
-	if f.To, problem = parseTo(args[1]); problem != "" {
+	f.To, problem = parseTo(args[1])
+	if problem != "" {
 		return f, nil, problem
 	}
 	if len(args) > 3 {

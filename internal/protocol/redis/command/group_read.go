@@ -323,7 +323,8 @@ func (l *groupRead) deliver(ctx context.Context) (all []groupReadResult, err err
 
 // readOne reads at most count messages, with at most maxBytes bytes of payload, from one stream.
 func (l *groupRead) readOne(ctx context.Context, p groupPosition, count, maxBytes int) (d groupReadResult, err error) {
-	if d.key = p.key; p.onlyNew {
+	d.key = p.key
+	if p.onlyNew {
 		d.undelivered, err = l.readNew(ctx, p.key, count, maxBytes)
 	} else {
 		d.pending, err = l.groups.ReadPending(ctx, p.key, l.read.Group, l.read.Consumer, p.after, count, maxBytes)

@@ -46,7 +46,8 @@ func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Receipt {
 	}
 	msgID := message.NextID(k.now(), info.Last)
 	if p.IDs != (message.IDRange{}) {
-		if msgID = p.IDs.First; msgID <= info.Last {
+		msgID = p.IDs.First
+		if msgID <= info.Last {
 			msgID = message.NextID(time.Unix(0, 0), info.Last)
 		}
 		switch {

@@ -215,7 +215,8 @@ func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 		if !s.done {
 			s.reply, s.done = s.run(ctx)
 		}
-		if s.run = nil; s.done {
+		s.run = nil
+		if s.done {
 			p.server.Stats.Commands.Add(1)
 		}
 		return nil
@@ -257,10 +258,12 @@ func (c *Session) advancePipeline() {
 		return
 	}
 	p.steps[0].reply = nil
-	if p.steps = p.steps[1:]; len(p.steps) > 0 {
+	p.steps = p.steps[1:]
+	if len(p.steps) > 0 {
 		return
 	}
-	if c.extra.pipeline = nil; p.allocatedExtra {
+	c.extra.pipeline = nil
+	if p.allocatedExtra {
 		c.extra = nil
 	}
 }

@@ -152,7 +152,8 @@ func crc16(text string) (sum uint16) {
 		sum ^= uint16(text[i]) << 8
 		for range 8 {
 			carry := sum & 0x8000
-			if sum <<= 1; carry != 0 {
+			sum <<= 1
+			if carry != 0 {
 				sum ^= polynomial
 			}
 		}

@@ -52,7 +52,8 @@ func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []by
 	c.advancePipeline()
 	s.Stats.Commands.Add(1)
 	s.Stats.countReply(reply[len(dst):])
-	if step.Mute = c.advanceMute(); step.Mute {
+	step.Mute = c.advanceMute()
+	if step.Mute {
 		return reply[:len(dst)]
 	}
 	return reply

@@ -92,10 +92,12 @@ func (a *xaddOptions) parseOption(args [][]byte) (consumed int, problem string) 
 	if string(args[0]) == "*" {
 		return 0, ""
 	}
-	if consumed, problem = a.trimOptions.parseOption(args); consumed > 0 || problem != "" {
+	consumed, problem = a.trimOptions.parseOption(args)
+	if consumed > 0 || problem != "" {
 		return consumed, problem
 	}
-	if consumed, problem = a.idempotencyOption.parseOption(args); consumed > 0 || problem != "" {
+	consumed, problem = a.idempotencyOption.parseOption(args)
+	if consumed > 0 || problem != "" {
 		return consumed, problem
 	}
 	switch {

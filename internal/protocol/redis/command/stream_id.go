@@ -36,7 +36,8 @@ func parseID(arg []byte, defaultSeq uint64) (id streamID, anySeq, ok bool) {
 		return id, false, false
 	}
 	head, tail, found := bytes.Cut(arg, []byte{'-'})
-	if id.ms, ok = parseUint(head); !ok {
+	id.ms, ok = parseUint(head)
+	if !ok {
 		return id, false, false
 	}
 	msgID, isWhole := message.IDFromNumber(id.ms)

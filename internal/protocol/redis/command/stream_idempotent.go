@@ -40,7 +40,8 @@ func (i *idempotencyOption) parseOption(args [][]byte) (consumed int, problem st
 	if !named {
 		return 2, ""
 	}
-	if i.id = args[2]; len(i.id) == 0 {
+	i.id = args[2]
+	if len(i.id) == 0 {
 		return 0, "ERR IDMP requires a non-empty idempotent ID"
 	}
 	return 3, ""

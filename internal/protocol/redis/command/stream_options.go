@@ -43,7 +43,8 @@ func (o *readOptions) parseOption(args [][]byte, group bool) (consumed int, prob
 		return 2, o.parseTimeout(args[1])
 	case equalFold(args[0], "count") && more > 0:
 		var ok bool
-		if o.count, ok = parseCount(args[1]); !ok {
+		o.count, ok = parseCount(args[1])
+		if !ok {
 			return 2, textNoNumber
 		}
 		return 2, ""

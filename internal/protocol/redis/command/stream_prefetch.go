@@ -47,7 +47,8 @@ func (l *streamRead) prefetch(ctx context.Context, streams []streamPosition, at 
 		case p.newest && after == 0:
 			q.Reverse, q.Limit = true, 1
 		case after == message.LastID || after == math.MaxInt64:
-			if all[i].Complete = true; after == message.LastID && at[i] != nil {
+			all[i].Complete = true
+			if after == message.LastID && at[i] != nil {
 				keys, resolved = append(keys, p.key), append(resolved, i)
 			}
 			continue

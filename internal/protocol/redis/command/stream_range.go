@@ -33,7 +33,8 @@ func (c *call) readRange(start, end int, reverse bool) {
 			c.syntaxError()
 			return
 		}
-		if count, counted = parseCount(rest[1]); !counted {
+		count, counted = parseCount(rest[1])
+		if !counted {
 			c.error(textNoNumber)
 			return
 		}
@@ -107,7 +108,8 @@ func (q *rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, e
 	messages, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, limitCount(q.count, maxEntries(q.maxBytes)), q.maxBytes)
 	if n := len(messages); err == nil && n > 0 && (q.count == 0 || n < q.count) {
 		var more bool
-		if more, err = q.hasMore(ctx, store, messages[n-1].ID); more {
+		more, err = q.hasMore(ctx, store, messages[n-1].ID)
+		if more {
 			err = tooLargeError(q.maxBytes)
 		}
 	}

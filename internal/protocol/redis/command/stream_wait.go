@@ -17,7 +17,8 @@ func (l *streamRead) blockingRead(o readOptions, c *call) *BlockingRead {
 	seen := newKeySet(len(l.streams))
 	for i := range l.streams {
 		p := &l.streams[i]
-		if p.repeated = seen.addOrSeen(p.key); !p.repeated {
+		p.repeated = seen.addOrSeen(p.key)
+		if !p.repeated {
 			w.Keys, w.After = append(w.Keys, p.key), append(w.After, p.after)
 		}
 	}
@@ -64,7 +65,8 @@ func (l *streamRead) limitToReply(messages []*message.Message) []*message.Messag
 	}
 	bytesLeft := l.maxBytes
 	for i, m := range messages {
-		if bytesLeft -= len(m.Payload); bytesLeft < 0 && i > 0 {
+		bytesLeft -= len(m.Payload)
+		if bytesLeft < 0 && i > 0 {
 			return messages[:i]
 		}
 	}
