@@ -177,6 +177,7 @@ func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
 	// If Store.Append has failed with ErrUnknown, the store may still be working on the append and
 	// reading b.entries. That slice must then not be reused.
 	isRetained := slices.ContainsFunc(results, isUnknown)
+
 	var touched SinkSet
 	var conflicts []location
 	// The loop sets the entries and the results of each key to its part of the whole batch.
@@ -195,6 +196,7 @@ func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
 			conflicts = append(conflicts, w.location)
 		}
 	}
+
 	h.flushInParallel(touched)
 	b.reset(isRetained)
 	if len(conflicts) > 0 {

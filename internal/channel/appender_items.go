@@ -31,6 +31,7 @@ func (a *appender) store(ctx context.Context, h *Hub, entries []store.Entry, dea
 			defer func() { end(results) }()
 		}
 	}
+
 	s := h.cfg.Store
 	if len(deadlines) == 0 && len(items) == 0 {
 		return s.Append(ctx, entries)
@@ -38,10 +39,12 @@ func (a *appender) store(ctx context.Context, h *Hub, entries []store.Entry, dea
 	if both, ok := s.(store.ItemAppender); ok {
 		return both.AppendWithItems(ctx, entries, h.withDeadlines(items, deadlines))
 	}
+
 	err := h.saveItems(ctx, s, items, deadlines)
 	if err == nil {
 		return s.Append(ctx, entries)
 	}
+
 	failed := map[string]bool{}
 	for _, d := range deadlines {
 		failed[d.Key] = true
@@ -108,7 +111,8 @@ type Deadlines interface {
 
 // setDelay decides whether the message of p gets a deadline.
 func (h *Hub) setDelay(p *pendingPush) (err error) {
-	if h.features.Deadlines != nil && (p.isStored() || p.push.WakeAfter > 0) {
+	mayWake := p.isStored() || p.push.WakeAfter > 0
+	if h.features.Deadlines != nil && mayWake {
 		p.wakeAfter, err = h.features.Deadlines.Delay(p.push)
 	}
 	return err

@@ -83,6 +83,7 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 	// the channel's queue.
 	var requeued []*pendingPush
 	defer func() { w.requeue(requeued) }()
+
 	for i, p := range w.pushes {
 		touched |= p.call.from
 		if p.push.Expire == 0 {
@@ -97,6 +98,7 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 			touched |= h.acknowledgeDuplicate(w.channel, p)
 			continue
 		}
+
 		e, err := w.nextResult()
 		original := originalID(err)
 		if firstErr == nil {
@@ -105,6 +107,7 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 				return touched, conflict
 			}
 		}
+
 		switch {
 		case err == nil:
 			touched |= a.completeStored(h, w, p, e)
@@ -161,10 +164,12 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 	if old := e.Replaced; old.ID != 0 {
 		h.NoteRemoved(c.key, old.ID, old.First)
 	}
+
 	if w.emitsLater {
 		p.acknowledge(e.ID, true, c.allSubscribers())
 		return 0
 	}
+
 	m := &e.Message
 	if c.listeners() > 0 || h.emitter.patterns.matches(c.key) {
 		// copy the message, because the sinks keep it and the next append reuses the memory of e
@@ -174,6 +179,7 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 		}
 		m = &posted
 	}
+
 	touched, subscribers := h.emitter.emit(c, m)
 	p.acknowledge(m.ID, true, subscribers)
 	return touched
@@ -197,12 +203,14 @@ func (c *Channel) failEntry(p *pendingPush, err, firstErr error) error {
 		// that reason.
 		err = cmp.Or(firstErr, fmt.Errorf("%w: another node keeps appending to this key", store.ErrUnavailable))
 	}
+
 	if isUnknown(err) {
 		c.markUnknown(p.id)
 		if c.state&relayed != 0 {
 			c.state |= needsSync
 		}
 	}
+
 	if mayBeStored || !p.failIfSkipped() {
 		p.fail(err)
 	}

@@ -103,6 +103,7 @@ func newClock(ctx context.Context, cfg Config, shared store.Shared, patterns *pa
 		timeout:       cfg.StoreTimeout,
 		storeCreated:  store.Created(cfg.Store),
 	}
+
 	limits, ok := cfg.Store.(store.IDLimits)
 	if !ok {
 		k.limit.Store(math.MaxInt64)
@@ -114,6 +115,7 @@ func newClock(ctx context.Context, cfg Config, shared store.Shared, patterns *pa
 		return k, err
 	}
 	k.raiseLowerBound(limit)
+
 	if shared != nil {
 		k.epoch = newEpochState(shared, cfg.StoreTimeout)
 		if limit > 0 {
@@ -122,6 +124,7 @@ func newClock(ctx context.Context, cfg Config, shared store.Shared, patterns *pa
 			k.noteAbandonedAppend()
 		}
 	}
+
 	switch {
 	case cfg.Owns == nil && k.epoch != nil:
 		// Begin a new epoch (a numbered period of key ownership; see epoch.go). The store can then
@@ -130,6 +133,7 @@ func newClock(ctx context.Context, cfg Config, shared store.Shared, patterns *pa
 	case cfg.Owns == nil:
 		return k, k.renewLimit(ctx, 0)
 	}
+
 	// Save the current time as this cluster node's first ID limit (the highest ID that it may
 	// assign; IDs are timestamps). Other nodes start their IDs above this limit, so a limit in the
 	// future would move their IDs into the future, too.

@@ -49,6 +49,7 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 	if p.push.IDs != (message.IDRange{}) {
 		return p.assignExplicit(newest, now)
 	}
+
 	if p.isStored() && k.hasOtherWriters() && k.isLagging(now) {
 		// Message IDs are timestamps. The node has an ID limit, which its IDs should not exceed,
 		// and must keep raising that limit as time passes. In this branch the limit has fallen
@@ -61,9 +62,11 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 		k.requestRenewal()
 		return k.assignAfter(max(newest, b.lastID, message.IDAt(now)), p)
 	}
+
 	if newest > b.lastID && newest > k.idAt(now) {
 		return k.assignAfter(newest, p)
 	}
+
 	id, ok := k.nextID(now, max(newest, b.lastID))
 	if !ok {
 		return errIDLimit

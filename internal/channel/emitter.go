@@ -68,6 +68,7 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 	if p.isForPatternsOnly || c.receivers() == 0 {
 		return e.emitToPatterns(p)
 	}
+
 	if c.state&loaded == 0 {
 		// The key's last stored ID could not be read from the store. The message is delivered
 		// anyway, but its field Prev, which should hold that ID, is not valid.
@@ -182,18 +183,21 @@ func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool
 func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool) (touched SinkSet, again bool) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
+
 	c := at.channel
 	if hasGap || c.isAfterEarlyResume(last) {
 		touched |= e.disconnectForGap(c)
 	} else if c.state&(loaded|hasEmitted) == 0 && last > 0 {
 		touched |= e.wakeReads(c) // The message may have been stored after their query.
 	}
+
 	c.lastStored = max(c.lastStored, last)
 	c.highWater = max(c.highWater, last)
 	if c.extra != nil && c.extra.mustReadAgain {
 		c.extra.mustReadAgain = false
 		return touched, true
 	}
+
 	c.state = c.state&^(needsSync|resumedEarly) | loaded
 	if isConclusive {
 		c.resolveUnknown()
@@ -237,13 +241,15 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 	// channel has sent to subscribers or knows to be stored, the subscribers have missed that
 	// message. This happens, for example, if the missed message reached the store only after this
 	// node had read the store.
-	if m.Prev > c.highWater || c.state&loaded != 0 && m.Prev > c.lastStored {
+	hasSkippedPrev := c.state&loaded != 0 && m.Prev > c.lastStored
+	if m.Prev > c.highWater || hasSkippedPrev {
 		touched = e.disconnectForGap(c)
 	} else if c.state&loaded == 0 && m.Prev > 0 && !m.Stored() {
 		// The message m.Prev may have been stored after the query of a blocking read. Such reads
 		// skip unstored messages, so they would not notice.
 		touched = e.wakeReads(c)
 	}
+
 	posted, _ := e.emitToKey(c, m)
 	c.lastStored = max(c.lastStored, m.Prev)
 	c.state |= loaded

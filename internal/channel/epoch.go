@@ -200,8 +200,10 @@ func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 		return err
 	}
 	defer k.unlock()
+
 	ownEpoch := k.epoch.owner.Load().Epoch
-	if ownEpoch < owned || ownEpoch == 0 && k.inCluster {
+	isJoining := ownEpoch == 0 && k.inCluster
+	if ownEpoch < owned || isJoining {
 		if err := k.storeLimit(ctx, k.limit.Load()); err != nil {
 			return err
 		}
@@ -210,6 +212,7 @@ func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 			return nil
 		}
 	}
+
 	if ownEpoch > owned {
 		return nil
 	}

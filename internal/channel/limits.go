@@ -29,6 +29,7 @@ func (l *limits) checkPush(p *message.Push) error {
 	if p.ByNode {
 		return nil // The limits are for backends and clients.
 	}
+
 	if err := message.CheckKey(p.Key, int(l.maxKeyBytes.Load())); err != nil {
 		return err
 	}
@@ -40,6 +41,7 @@ func (l *limits) checkPush(p *message.Push) error {
 	if p.Key == l.reservedKey {
 		return fmt.Errorf("%w: only nodes may push to %s while events are on", message.ErrKey, p.Key)
 	}
+
 	if p.IDs != (message.IDRange{}) && p.Expire == 0 {
 		return fmt.Errorf("%w: only what is stored may have one of its own", message.ErrIDTooLow)
 	}
@@ -48,6 +50,7 @@ func (l *limits) checkPush(p *message.Push) error {
 			return err
 		}
 	}
+
 	if limit := int(l.maxMessageBytes.Load()); len(p.Payload) > limit && !isStreamBatch(p, limit) {
 		return fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(p.Payload), limit)
 	}

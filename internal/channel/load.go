@@ -23,15 +23,18 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.HasPosition(key) {
 		return nil
 	}
+
 	at := h.table.lock(key)
 	load := at.bucket.beginLoad(key)
 	at.bucket.mu.Unlock()
 	defer at.bucket.endLoad(key)
+
 	info, err := h.reader.confirmedInfo(ctx, h, key)
 	if err != nil {
 		return err
 	}
 	h.net.noteLoaded(key)
+
 	at = h.table.lockOpen(key)
 	if h.isRemote(key) {
 		h.relays.becomeRelay(at.channel)
@@ -44,6 +47,7 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	}
 	at.bucket.releaseIfUnused(at.hash, at.channel)
 	at.bucket.mu.Unlock()
+
 	h.loader.queue.wake()
 	return nil
 }

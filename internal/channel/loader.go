@@ -44,6 +44,7 @@ func (l *loader) run(h *Hub) {
 	if h.clock.epoch != nil {
 		limit = maxSharedLoaders
 	}
+
 	var loaders sync.WaitGroup
 	defer loaders.Wait()
 	for slots := make(chan struct{}, limit); ; {
@@ -85,31 +86,40 @@ func (l *loader) load(h *Hub, at location) {
 func (l *loader) prepare(h *Hub, at location) (err error) {
 	ctx, cancel := l.contextFor(h, at)
 	defer cancel()
+
 	at.bucket.mu.Lock()
-	needsClaim, needsOnlyIDs := at.channel.needsClaim() || h.clock.needsClaimToResolve(at.channel), h.appender.canAppendUnclaimed(h, at.channel)
+	needsClaim := at.channel.needsClaim() || h.clock.needsClaimToResolve(at.channel)
+	needsOnlyIDs := h.appender.canAppendUnclaimed(h, at.channel)
 	mustConfirmStream := at.channel.mustConfirmStream()
 	at.bucket.mu.Unlock()
+
 	if mustConfirmStream {
 		l.confirmStream(ctx, h, at)
 	}
 	if needsOnlyIDs {
 		return l.reserveIDs(ctx, h, at)
 	}
+
 	var owner *store.Owner
 	var last int64
 	if needsClaim {
 		owner, last, err = l.claimChannel(ctx, h, at)
 	}
+
 	at.bucket.mu.Lock()
-	state, from, mustSync, isConclusive := at.channel.state, at.channel.lastStored, l.mustSync(h, at.channel), l.isReadConclusive(h, at.channel, owner)
+	state, from := at.channel.state, at.channel.lastStored
+	mustSync := l.mustSync(h, at.channel)
+	isConclusive := l.isReadConclusive(h, at.channel, owner)
 	at.bucket.mu.Unlock()
+
 	if !state.isUpToDate() && !mustSync {
 		mustSync = l.refresh(ctx, h, at, state, from, isConclusive)
 	}
-	syncErr := error(nil)
+	var syncErr error
 	if mustSync {
 		syncErr = l.sync(ctx, h, at, isConclusive) // a failed read is retried later
 	}
+
 	at.bucket.mu.Lock()
 	switch {
 	case owner == nil && !at.channel.needsClaim():
@@ -127,6 +137,7 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	if err != nil {
 		return err
 	}
+
 	return l.reserveIDs(ctx, h, at)
 }
 

@@ -21,13 +21,16 @@ var errSyncFailed = fmt.Errorf("%w: what another node stored for the key could n
 func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner, store.Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
-		owned, info, err := (*store.OwnedError)(nil), store.Info{}, error(&store.OwnedError{})
+		var owned *store.OwnedError
+		var info store.Info
+		var err error = &store.OwnedError{} // A node without an epoch must first enter one.
 		if owner.Epoch > 0 {
 			info, err = l.claims.Do(ctx, store.KeyClaim{Key: key, Owner: *owner})
 			if errors.As(err, &owned) {
 				h.Stats.ClaimsRefused.Add(1)
 			}
 		}
+
 		switch {
 		case err == nil:
 			return owner, info, nil
@@ -63,7 +66,10 @@ func (l *loader) claimChannel(ctx context.Context, h *Hub, at location) (owner *
 // needsClaim reports whether this node must register as the key's owner before the pushes that wait
 // in c can get IDs. The caller holds the bucket's lock.
 func (c *Channel) needsClaim() bool {
-	return c.state&notClaimed != 0 && c.hasWaitingPushes() && (c.receivers() > 0 || slices.ContainsFunc(c.extra.queue, (*pendingPush).isStored))
+	if c.state&notClaimed == 0 || !c.hasWaitingPushes() {
+		return false
+	}
+	return c.receivers() > 0 || slices.ContainsFunc(c.extra.queue, (*pendingPush).isStored)
 }
 
 // isReadConclusive reports whether the next read of the store will show for certain whether earlier
@@ -91,12 +97,13 @@ func (l *loader) failUnclaimed(h *Hub, c *Channel, err error) (touched SinkSet) 
 	if err == nil || errors.Is(err, errIDLimit) || !c.needsClaim() {
 		return 0
 	}
-	hasSubscribers := c.receivers() > 0
+
+	unstoredNeedClaim := c.receivers() > 0 && !h.clock.isSoleWriter()
 	c.extra.queue = slices.DeleteFunc(c.extra.queue, func(p *pendingPush) bool {
 		switch {
 		case p.isDuplicate:
 			touched |= h.acknowledgeDuplicate(c, p)
-		case p.isStored() || hasSubscribers && !h.clock.isSoleWriter():
+		case p.isStored() || unstoredNeedClaim:
 			p.fail(err)
 		default:
 			return false

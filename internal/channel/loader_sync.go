@@ -23,8 +23,10 @@ func (l *loader) requestSync(c *Channel) {
 // mustSync reports whether loader.sync has to read the store for c, because other nodes may have
 // stored messages that the listeners of c have not seen. The caller holds the bucket's lock.
 func (l *loader) mustSync(h *Hub, c *Channel) bool {
-	shared := h.clock.hasOtherWriters() && c.listeners() > 0
-	return c.state&needsSync != 0 || c.state&loaded == 0 && (shared || c.state&relayed != 0)
+	isShared := h.clock.hasOtherWriters() && c.listeners() > 0
+	mayHaveMissed := isShared || c.state&relayed != 0
+	needsFirstRead := c.state&loaded == 0 && mayHaveMissed
+	return c.state&needsSync != 0 || needsFirstRead
 }
 
 // sync brings a channel up to date with the store. It reads the stored messages that the channel
@@ -61,10 +63,12 @@ func (l *loader) syncOnce(ctx context.Context, h *Hub, at location, isConclusive
 	if err != nil {
 		return false, err
 	}
+
 	at.bucket.mu.Lock()
 	c.setStream(info.IsStream)
 	from, hadMessages := c.readPosition(), c.state&loaded != 0 && c.lastStored > 0
 	at.bucket.mu.Unlock()
+
 	for first := true; ; first = false {
 		var found []message.Message
 		if first || !isPolled || from < info.Last { // The next poll finds later messages.
@@ -72,10 +76,17 @@ func (l *loader) syncOnce(ctx context.Context, h *Hub, at location, isConclusive
 				return false, err
 			}
 		}
-		if first && hadMessages && (info.Last == 0 || len(found) > 0 && found[0].Prev == 0) {
+
+		beginsRecord := len(found) > 0 && found[0].Prev == 0
+		isRecordNew := info.Last == 0 || beginsRecord
+		if first && hadMessages && isRecordNew {
 			info.Since = max(info.Since, h.reader.lastLoss(ctx))
 		}
-		isIncomplete := at.missesMessages(found, from, first) || first && l.resetIfRecordLost(h, at, info, found)
+		isIncomplete := at.missesMessages(found, from, first)
+		if first && !isIncomplete {
+			isIncomplete = l.resetIfRecordLost(h, at, info, found)
+		}
+
 		if len(found) == 0 {
 			touched, again := h.emitter.finishSync(at, info.Last, isIncomplete || info.Last > from, isConclusive)
 			h.Flush(touched)
@@ -129,6 +140,7 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 	// subscribers.
 	isOwnAppend := c.state&outcomeUnknown != 0
 	at.bucket.mu.Unlock()
+
 	for first, last := true, from; ; first = false {
 		found, err := h.reader.readPage(ctx, c.key, from)
 		if err != nil {
@@ -139,6 +151,7 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 			from = found[len(found)-1].ID
 			continue
 		}
+
 		info, err := h.reader.info(ctx, c.key)
 		if err != nil {
 			return err
@@ -150,6 +163,7 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 			h.Flush(l.finishReadMissed(h, at, info, from, isConclusive))
 			return nil
 		}
+
 		// The key's last ID in the store is higher than the ID of any message that was read. The
 		// message with that ID may have been stored just after the last page was read, so read
 		// again.
@@ -170,11 +184,17 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found int64, isConclusive bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
+
 	c := at.channel
-	if info.Last > found || c.state&outcomeUnknown != 0 && l.isRecordLost(h, c, info.Since, info.Last) {
+	hasGap := info.Last > found
+	if !hasGap && c.state&outcomeUnknown != 0 {
+		hasGap = l.isRecordLost(h, c, info.Since, info.Last)
+	}
+	if hasGap {
 		touched = h.emitter.disconnectForGap(c)
 		c.highWater = max(c.highWater, info.Last)
 	}
+
 	c.lastStored = info.Last
 	if isConclusive {
 		c.resolveUnknown()
@@ -192,7 +212,10 @@ func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found in
 // The argument "from" is the last ID that the channel knew before this page. The argument "first"
 // is true for the first page of a read.
 func (at location) missesMessages(found []message.Message, from int64, first bool) bool {
-	return message.HasGap(found, from) || first && at.isBelowHighWater(found)
+	if message.HasGap(found, from) {
+		return true
+	}
+	return first && at.isBelowHighWater(found)
 }
 
 // isBelowHighWater reports whether the first of the given messages is too old to be emitted. The
@@ -223,6 +246,7 @@ func (l *loader) retryLater(h *Hub, c *Channel) {
 		c.state &^= needsSync | loaded | resumedEarly
 		return
 	}
+
 	if c.ensureExtra().isRetryPending {
 		return
 	}

@@ -59,9 +59,11 @@ func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Chann
 	if limit := int(h.limits.maxKeyBytes.Load()); len(text) > limit {
 		return nil, 0, fmt.Errorf("%w: a pattern of %d bytes, max_key_bytes is %d", message.ErrKey, len(text), limit)
 	}
+
 	p := &h.emitter.patterns
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	list := slices.Clone(p.all())
 	i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel.key == text })
 	if i < 0 {
@@ -71,6 +73,7 @@ func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Chann
 		}
 		list = append(list, patternSnapshot{channel: &Channel{key: text, isPattern: true}})
 	}
+
 	c = list[i].channel
 	ref = c.addListener(sink, spare)
 	list[i] = c.patternSnapshot()

@@ -143,10 +143,14 @@ func (h *Hub) countPage(p *Page, first bool) {
 func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int64, known bool) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
+
 	c := at.channel
-	switch {
-	case c == nil:
+	if c == nil {
 		return max(stored, at.bucket.lastID), stored, true
+	}
+
+	mayNeedEmitting := h.clock.hasOtherWriters() && stored > c.highWater
+	switch {
 	case c.state&positioned != 0 || c.state&(scheduled|loaded) == scheduled|loaded:
 		return c.highWater, min(c.lastStored, c.highWater), c.state&loaded != 0
 	// The channel's last stored ID may be newer than the ID that the caller has read from the
@@ -162,11 +166,12 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	// A channel without listeners may have been reset during the caller's read, and may thus have
 	// forgotten a newer message. It must not cache the caller's ID.
 	case c.isUnused() && h.clock.hasOtherWriters():
-	case c.state&needsSync == 0 && (!h.clock.hasOtherWriters() || stored <= c.highWater):
+	case c.state&needsSync == 0 && !mayNeedEmitting:
 		c.markLoaded(stored)
 	case c.state&needsSync != 0 && stored < c.highWater:
 		c.noteEarlyResume(stored)
 	}
+
 	// Do not raise the result "upTo" to bucket.lastID, the last ID that the bucket has assigned to
 	// any key. That result promises that all future messages of the key have higher IDs. But a
 	// later push to this key may choose its own ID (with XADD) below bucket.lastID.
@@ -187,6 +192,7 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 		}
 		h.noteInfo(key, info)
 		h.net.compare(h, key, info.Last, info.Since)
+
 		upTo, last, known := r.cachedBounds(h, key, info.Last)
 		if !known && r.awaitUnclaimed(ctx, h, key) {
 			continue
@@ -197,6 +203,7 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 				continue
 			}
 		}
+
 		if err != nil || known || h.relays.syncAfterGap(h, key, upTo) {
 			return upTo, last, info.Since, err
 		}
@@ -270,7 +277,8 @@ func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 // precedesLoss reports whether a client resumes from before the key's record began, and from before
 // the store lost its data. The arguments are those of findGap.
 func (r *reader) precedesLoss(ctx context.Context, id, last int64, found []message.Message) bool {
-	precedesRecord := last == 0 || len(found) > 0 && found[0].Prev == 0 && id < found[0].ID-message.IDStep
+	precedesFirst := len(found) > 0 && found[0].Prev == 0 && id < found[0].ID-message.IDStep
+	precedesRecord := last == 0 || precedesFirst
 	return id > 0 && precedesRecord && id < r.lastLoss(ctx)
 }
 

@@ -53,6 +53,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 			return Page{}, err
 		}
 	}
+
 	before := h.table.snapshotOf(key)
 	b, err := h.Backlog(ctx, key, id)
 	if err == nil {
@@ -65,6 +66,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 		return Page{}, err
 	}
 	h.net.compare(h, key, b.Last, b.Since)
+
 	upTo, last, ok := h.reader.resumeBoundsFrom(h, key, b.Last, before)
 	if !ok {
 		return Page{}, ErrNotShort
@@ -72,6 +74,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	if last <= id {
 		upTo = last
 	}
+
 	found := slices.DeleteFunc(b.Messages, func(m message.Message) bool { return m.ID > upTo })
 	p := newPage(found, id, upTo, last, b.Since)
 	if !p.Last {
@@ -82,6 +85,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	if len(found) == 0 && p.Gap && b.Last > last {
 		return Page{}, ErrNotShort // A later message may have replaced the missing one.
 	}
+
 	if first {
 		err = h.reader.findGap(ctx, key, id, last, p.Since, &p)
 	}

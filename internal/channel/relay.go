@@ -201,9 +201,10 @@ func (c *Channel) mayHaveSkipped(id int64) bool {
 func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	at := h.table.lock(m.Key)
 	defer at.bucket.mu.Unlock()
+
 	c := at.channel
 	switch {
-	case c == nil || c.state&relayed != 0 && c.state&positioned == 0:
+	case c == nil, c.state&(relayed|positioned) == relayed:
 		return 0
 	case c.state&relayed == 0:
 		return h.relays.handleFeedAsOwner(h, c, m)
@@ -249,7 +250,10 @@ func (r *relayTracker) handleFeedAsOwner(h *Hub, c *Channel, m *message.Message)
 func (c *Channel) holdBack(m *message.Message) {
 	x := c.ensureExtra()
 	x.held = append(x.held, m)
-	for x.heldBytes += m.Size(); len(x.held) > maxHeldMessages || x.heldBytes > maxHeldBytes && len(x.held) > 1; {
+	x.heldBytes += m.Size()
+
+	isOverLimit := func() bool { return len(x.held) > maxHeldMessages || x.heldBytes > maxHeldBytes }
+	for len(x.held) > 1 && isOverLimit() {
 		oldest := x.held[0]
 		if oldest.Stored() {
 			c.state |= needsSync

@@ -39,6 +39,7 @@ func (h *Hub) UpdateOwnership() (relays, movedKeys []string) {
 func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []string) (_, _ []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	var idle []location
 	for hash, c := range b.channels {
 		for ; c != nil; c = c.next {
@@ -46,8 +47,10 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 			if isRemote && c.state&relayed == 0 && c.state&(loaded|hasEmitted) != 0 {
 				movedKeys = append(movedKeys, c.key)
 			}
+
+			remainsRelay := c.state&relayed != 0 && isRemote
 			switch {
-			case c.listeners() == 0 && c.isIdle() && (c.state&relayed == 0 || !isRemote):
+			case c.listeners() == 0 && c.isIdle() && !remainsRelay:
 				idle = append(idle, location{channel: c, hash: hash, bucket: b})
 			case isRemote && c.listeners() > 0:
 				c.markRelay()
@@ -60,11 +63,13 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 				c.state = c.state&^(relayed|positioned) | b.initialState
 				h.loader.requestSync(c)
 			}
+
 			if c.state&relayed != 0 && isRemote {
 				relays = append(relays, c.key)
 			}
 		}
 	}
+
 	for _, at := range idle {
 		at.reset()
 	}

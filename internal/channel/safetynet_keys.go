@@ -97,12 +97,16 @@ func (u *unknownKeys) review(h *Hub, key string, mayExpire bool) (needsCheck boo
 	// A channel that can assign IDs has claimed the key again, so a shared store refuses the append.
 	c := at.channel
 	isResolved := h.shared != nil && c != nil && c.state.canAssignIDs()
-	if isResolved || mayExpire && time.Since(u.failedAt[key]) > maxAppendDelay {
+	hasExpired := mayExpire && time.Since(u.failedAt[key]) > maxAppendDelay
+	if isResolved || hasExpired {
 		delete(u.failedAt, key)
+	}
+	if isResolved || c == nil {
+		return false
 	}
 
 	// Other channels read the store before they are used.
-	return !isResolved && c != nil && (c.listeners() > 0 || c.state.isUpToDate())
+	return c.listeners() > 0 || c.state.isUpToDate()
 }
 
 // takeFirst removes and returns up to n keys from the front of a queue.

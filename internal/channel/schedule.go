@@ -22,6 +22,7 @@ func (h *Hub) enqueue(at location, p *pendingPush, now time.Time) {
 		x.queue = p.queueArray[:0]
 	}
 	x.queue = append(x.queue, p)
+
 	if c.state&scheduled == 0 {
 		next := &h.loader.queue
 		if h.canAssignIDs(at, now) {
@@ -42,9 +43,8 @@ func (h *Hub) enqueue(at location, p *pendingPush, now time.Time) {
 // holds the bucket's lock.
 func (h *Hub) canAssignIDs(at location, now time.Time) bool {
 	c := at.channel
-	return (c.state.canAssignIDs() || h.appender.canAppendUnclaimed(h, c)) &&
-		h.clock.isWithinLimit(now, at.requiredLimit(now)) &&
-		!c.mustConfirmStream()
+	isPrepared := c.state.canAssignIDs() || h.appender.canAppendUnclaimed(h, c)
+	return isPrepared && h.clock.isWithinLimit(now, at.requiredLimit(now)) && !c.mustConfirmStream()
 }
 
 // emitLeadingUnstored emits the pushes at the head of the channel's queue whose messages are never
@@ -63,12 +63,15 @@ func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSe
 		if errors.Is(err, errNotClaimed) && prepareErr != nil && h.clock.isSoleWriter() {
 			err = h.clock.assignSubscribed(at.bucket, c, c.newestID(), p, now)
 		}
-		if (errors.Is(err, errIDLimit) || errors.Is(err, errNotClaimed)) && prepareErr == nil {
+
+		isBlocked := errors.Is(err, errIDLimit) || errors.Is(err, errNotClaimed)
+		if isBlocked && prepareErr == nil {
 			return touched
 		}
 		if errors.Is(err, errNotClaimed) {
 			err = prepareErr
 		}
+
 		c.extra.queue = c.extra.queue[1:]
 		touched |= p.call.from
 		if err == nil {

@@ -99,7 +99,9 @@ func (t *table) snapshotOf(key string) snapshot {
 // That is so if the channel has emitted the messages up to that ID, and will emit all later ones.
 func (s snapshot) knowsLast() bool {
 	isPositionedRelay := s.state&(relayed|positioned) == relayed|positioned
-	return s.lastStored <= s.highWater && (s.state.isUpToDate() || isPositionedRelay && (s.state&^relayed).isUpToDate())
+	isCurrentRelay := isPositionedRelay && (s.state &^ relayed).isUpToDate()
+	isCurrent := s.state.isUpToDate() || isCurrentRelay
+	return isCurrent && s.lastStored <= s.highWater
 }
 
 // pin keeps the channel of key in the table until unpin is called. A pin counts as a listener of

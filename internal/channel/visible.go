@@ -26,10 +26,14 @@ func (h *Hub) visible(ctx context.Context, key string, found []message.Message, 
 	if err != nil {
 		return nil, err
 	}
+
 	if m := &found[0]; beginsFork(m) {
 		m.Prev = max(m.Prev, m.ID-message.IDStep)
 	}
-	return slices.DeleteFunc(found, func(m message.Message) bool { return isOfStream(m) && (first == 0 || m.ID < first) }), nil
+	return slices.DeleteFunc(found, func(m message.Message) bool {
+		isDeleted := first == 0 || m.ID < first
+		return isOfStream(m) && isDeleted
+	}), nil
 }
 
 func isOfStream(m message.Message) bool { return m.Meta.StreamKind() != message.NoStream }
@@ -68,6 +72,7 @@ func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse boo
 		if err != nil || read == 0 {
 			return found, err
 		}
+
 		last := found[read-1].ID
 		found = withoutControl(found)
 		switch {

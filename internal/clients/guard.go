@@ -67,8 +67,13 @@ func (g *Guard) ChecksToken(key, token string) bool {
 	case !a.OpenByDefault:
 		return true
 	}
+
 	// The key needs no token. So a token is only worth verifying if it could identify a user.
-	return token != "" && (auth.IsUserToken(token) || g.JWT.Enabled() && auth.LooksLikeJWT(token))
+	if token == "" {
+		return false
+	}
+	mayBeJWT := g.JWT.Enabled() && auth.LooksLikeJWT(token)
+	return mayBeJWT || auth.IsUserToken(token)
 }
 
 // Authorize checks the token that a client has sent for key. It may block. If key is empty, the
@@ -84,6 +89,7 @@ func (g *Guard) Authorize(ctx context.Context, key, token string) (message.Verif
 	if !g.ChecksToken(key, token) {
 		return message.VerifiedToken{}, nil
 	}
+
 	a := g.Access()
 	if a.ChecksTokens {
 		// The token is bound to a Centrifuge connection, whose tokens AuthorizeSecret checks.
@@ -97,6 +103,7 @@ func (g *Guard) Authorize(ctx context.Context, key, token string) (message.Verif
 	if !a.IsDefault(key) && g.IsConnectionToken(token) {
 		return g.identify(ctx, token)
 	}
+
 	pass, err := g.Tokens.Admit(ctx, key, token)
 	if isForeign(err) && g.Verdict(grant.Claim{Key: key, Need: grant.Subscribe}) >= auth.AskBackend {
 		// Ignore the token, because the client may get access without it. A client may send one
@@ -183,6 +190,7 @@ func (g *Guard) identifyIfPossible(ctx context.Context, key, token string) (pass
 		pass, err = g.JWT.Admit(ctx, key, token)
 		pass = auth.OnlyBearer(pass)
 	}
+
 	if err != nil && !errors.Is(err, auth.ErrRevoked) {
 		level := slog.LevelDebug
 		if g.ignored.Allow(err.Error()) {

@@ -23,7 +23,10 @@ var _ gateway.Access = (*Guard)(nil)
 
 // WantsToken implements gateway.Access.
 func (g *Guard) WantsToken(j *gateway.Join) bool {
-	return j.Secret || j.Claim.Rules == grant.PerKey && g.ChecksToken(j.Key, j.Token)
+	if j.Secret {
+		return true
+	}
+	return j.Claim.Rules == grant.PerKey && g.ChecksToken(j.Key, j.Token)
 }
 
 // Verify implements gateway.Access.
@@ -61,12 +64,19 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 	if len(joins) == 0 || joins[0].IsAdmitted() || joins[0].Claim.Rules != grant.PerKey {
 		return // The protocol or the Service has applied the rules to the whole request.
 	}
+
 	needsConnect, needsBackend := g.needsConnectHook(joins), false
 	for i := range joins {
 		j := &joins[i]
-		switch verdict := g.Verdict(j.Claim); {
-		case j.Why != 0, verdict == auth.Allowed:
-		case !j.WasAsked() && (verdict == auth.AskBackend || needsConnect && g.userCouldSubscribe(j.Key)):
+		verdict := g.Verdict(j.Claim)
+		if j.Why != 0 || verdict == auth.Allowed {
+			continue
+		}
+
+		dependsOnUser := needsConnect && g.userCouldSubscribe(j.Key)
+		hookCouldAllow := verdict == auth.AskBackend || dependsOnUser
+		switch {
+		case hookCouldAllow && !j.WasAsked():
 			needsBackend = true
 		case verdict == auth.NeedsToken:
 			j.Why, j.Err = gateway.TokenRefused, verdict.Err()
@@ -74,11 +84,13 @@ func (g *Guard) Review(s gateway.Session, joins []gateway.Join) {
 			j.Why, j.Err = gateway.TokenRefused, gateway.Explained{Err: g.Access().Refusal(j.Key, verdict)}
 		}
 	}
+
 	if !needsConnect && !needsBackend {
 		// The client's rights are final only when the hooks have answered.
 		g.checkResume(joins)
 		g.checkNotices(joins)
 	}
+
 	if refused := firstRefused(joins); refused != nil {
 		for i := range joins {
 			joins[i].Why, joins[i].Err, joins[i].Retry = refused.Why, refused.Err, refused.Retry
@@ -174,6 +186,7 @@ func (g *Guard) checkNotices(joins []gateway.Join) {
 			return
 		}
 	}
+
 	if wanted && !granted {
 		joins[0].Why, joins[0].Err = gateway.TokenRefused, gateway.Explained{Err: errNoNotices}
 	}
@@ -206,8 +219,8 @@ func (g *Guard) needsConnectHook(joins []gateway.Join) bool {
 // once its user is known.
 func (g *Guard) userCouldSubscribe(key string) bool {
 	a := g.Access()
-	return a.Class(auth.Request{Action: auth.Subscribe, Key: key}) > namespace.Token ||
-		a.Namespaces.For(key).Markers == namespace.MarkersUsers && a.ReservedFor(key) != nil
+	namesUsers := a.Namespaces.For(key).Markers == namespace.MarkersUsers && a.ReservedFor(key) != nil
+	return namesUsers || a.Class(auth.Request{Action: auth.Subscribe, Key: key}) > namespace.Token
 }
 
 // ask sets Join.Ask for the subscriptions that need an answer from the backend. If needsConnect is

@@ -41,9 +41,11 @@ func (sv *Service) Joined(s gateway.Session, joins []gateway.Join, report func(S
 			c.ensureExtra().closeCause = cause
 			return false
 		}
-		if mustReconnect(j, sub) || sv.guard.Access().ChecksTokens && isMisdirected(j.Err) {
+		hasMisdirectedToken := sv.guard.Access().ChecksTokens && isMisdirected(j.Err)
+		if mustReconnect(j, sub) || hasMisdirectedToken {
 			return false
 		}
+
 		result := Subscribed{ID: sub.ID, Note: sub.Note, Join: j, IsRefresh: sub.isRefresh}
 		result.Err = sv.complete(s, sub, &result)
 		if sub.done != nil {

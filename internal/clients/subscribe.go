@@ -126,6 +126,7 @@ func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) 
 	if err := sv.guard.Access().CheckKey(j.Key); err != nil {
 		return err
 	}
+
 	claims, isJWT := sv.guard.peekClaims(sub.Token)
 	keyUser := auth.UserOfToken(sub.Token)
 	if sub.IsForStream && claims.Key == j.Key {
@@ -134,7 +135,11 @@ func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) 
 	if !noteKeyUser(s, keyUser) {
 		keyUser = ""
 	}
-	j.Secret = keyUser != "" || sub.Token != "" && sv.mustCheckToken(j.Claim, sub, &claims)
+	j.Secret = keyUser != ""
+	if !j.Secret && sub.Token != "" {
+		j.Secret = sv.mustCheckToken(j.Claim, sub, &claims)
+	}
+
 	expected := j.Claim // the claim as it will be if the token is valid
 	if j.Secret {
 		expected.User, expected.Pass = cmp.Or(keyUser, j.Claim.EntitledUser()), auth.AssumedPass(true, nil)
@@ -153,6 +158,7 @@ func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) 
 	default:
 		sub.expires, sub.options = claims.Expires, auth.Options{Info: claims.Info, Override: claims.Override}
 	}
+
 	sv.applyOptions(j, sub, expected)
 	return nil
 }
@@ -180,7 +186,8 @@ func (sv *Service) isForOtherClient(s gateway.Session, claims *auth.Subscription
 // client has connected without one. The gateway gives the connection that user once it has checked
 // the token.
 func noteKeyUser(s gateway.Session, user string) bool {
-	if user == "" || s.User() != "" && !clientOf(s).hasKeyUser {
+	hasConnectedAsUser := s.User() != "" && !clientOf(s).hasKeyUser
+	if user == "" || hasConnectedAsUser {
 		return false
 	}
 	clientOf(s).hasKeyUser = true
@@ -241,6 +248,7 @@ func (sv *Service) addJoin(s gateway.Session, j *gateway.Join, sub *Subscription
 	sub.Recovery.apply(j, policy)
 	j.Note, j.Encoding = sub, connOf(s).Encoding()
 	j.Roster = sub.Roster
+
 	j.Pongs = sub.Device.Ack != AckManual && !clientOf(s).noPongs
 	isTemporary := sub.Device.Keep > 0
 	if isTemporary {
@@ -248,8 +256,10 @@ func (sv *Service) addJoin(s gateway.Session, j *gateway.Join, sub *Subscription
 	} else {
 		j.Device = sub.Device.Name
 	}
-	j.DefaultDevice = (j.Device == "" || isTemporary) && policy.WakeAfter > 0
+	hasLastingDevice := j.Device != "" && !isTemporary
+	j.DefaultDevice = !hasLastingDevice && policy.WakeAfter > 0
 	j.Check = j.Check || j.Device != ""
+
 	sv.limitToPresent(j, sub)
 	do.Join = append(do.Join, *j)
 }
@@ -284,6 +294,7 @@ func (sv *Service) RefreshSubscription(s gateway.Session, sub *Subscription, do 
 		s.ReportRefusal([]string{key}, sub.Token, gateway.TokenRefused, auth.ErrOtherClient)
 		return ErrDenied
 	}
+
 	noteKeyUser(s, auth.UserOfToken(sub.Token))
 	sub.isRefresh, sub.expires, sub.options.Info = true, claims.Expires, claims.Info
 	do.Join = append(do.Join, gateway.Join{

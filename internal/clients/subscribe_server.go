@@ -42,12 +42,14 @@ func (sv *Service) addTokenSubscriptions(s gateway.Session, id *Identity, r *Con
 	if len(id.Channels) > 0 && id.Signer != 0 {
 		pass.Hash = sha256.Sum256([]byte(r.Token))
 	}
+
 	for _, key := range id.Channels {
 		c := sv.listedClaim(s, key)
 		c.Pass = pass
 		if id.ByHook {
 			c.Since = id.askedAt
 		}
+
 		switch {
 		case !s.Subscribes(key, gateway.Live):
 			sv.addServerJoin(s, r.subscription(key, id.Subs[key]), byToken, c, do)

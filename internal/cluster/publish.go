@@ -67,11 +67,13 @@ func (k *Keys) startPushes(c *pushCall, pushes []message.Push) ([]message.Receip
 	if err := k.refusalError(); err != nil {
 		return failedReceipts(len(pushes), err), 0
 	}
+
 	c.number, c.receipts = k.calls.Add(1), make([]message.Receipt, len(pushes))
 	v := k.topology.view.Load()
 	parts := (&ownerBatch{pushCall: c, pushes: pushes}).splitByOwner(v)
 	setDefaultPriority(parts, message.DefaultPriority(pushes))
 	c.remaining.Store(int32(len(parts)) + 1)
+
 	var posted channel.SinkSet
 	for _, p := range parts {
 		if v.reaches(p.owner) && !k.waiting.holdsKeyOf(p.pushes) {
@@ -80,6 +82,7 @@ func (k *Keys) startPushes(c *pushCall, pushes []message.Push) ([]message.Receip
 			k.fail(p, err)
 		}
 	}
+
 	if c.remaining.Add(-1) == 0 {
 		return c.receipts, posted
 	}

@@ -101,6 +101,7 @@ func (rs *relays) ensure(key string) <-chan struct{} {
 	s := rs.shard(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+
 	r, v := s.keys[key], rs.view.Load()
 	if v.owns(key) { // the owner has changed since the caller checked
 		if r != nil {
@@ -108,6 +109,7 @@ func (rs *relays) ensure(key string) <-chan struct{} {
 		}
 		return nil
 	}
+
 	if r == nil {
 		r = new(relay)
 		s.keys[key] = r
@@ -118,12 +120,14 @@ func (rs *relays) ensure(key string) <-chan struct{} {
 	if listeners == 0 {
 		r.idleSince = time.Now()
 	}
+
 	l := v.links[v.owner(key)]
 	if owner := v.owner(key); r.owner != owner {
 		rs.sendFollow(r, key, owner, l)
 	} else if r.live && l != nil {
 		l.SetSubscriberCount(key, subscribers)
 	}
+
 	if r.live || l == nil || !l.Up() {
 		return nil
 	}

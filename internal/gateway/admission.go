@@ -129,11 +129,14 @@ func (a *admission) reserve() int { return max(a.limit/4, 1) }
 func (a *admission) state(from fair.Address) (full bool, retry time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	extra := a.reserve()
-	full = a.limit > 0 && a.capped >= a.limit && (a.byAddress[from] >= extra || a.capped >= a.limit+extra)
+	mayUseReserve := a.byAddress[from] < extra && a.capped < a.limit+extra
+	full = a.limit > 0 && a.capped >= a.limit && !mayUseReserve
 	if !full {
 		return false, 0
 	}
+
 	if wait := a.estimateWait(time.Now()); wait > a.maxWait {
 		retry = min(wait, maxAdmissionRetry)
 		retry += rand.N(retry)

@@ -161,6 +161,7 @@ func (cu *catchUps) readPage(l *loop, c *conn, r *catchUp) {
 	l.memory.Update(c)
 	// Make the reservation visible now, because other loops check the memory budget too.
 	l.memory.Ledger.Publish()
+
 	key, position, first := l.subs.Set(r.ref).channel.Key(), r.position, !r.started
 	var page channel.Page
 	var err error
@@ -196,7 +197,10 @@ const maxReadAhead = 64 << 10
 
 // mayReadNextPage reports whether c has little enough pending output to read its next page.
 func (c *conn) mayReadNextPage() bool {
-	return c.out == nil || len(c.extraSubscriptions()) > 0 && c.out.own+c.out.shared < maxReadAhead
+	if c.out == nil {
+		return true
+	}
+	return len(c.extraSubscriptions()) > 0 && c.out.own+c.out.shared < maxReadAhead
 }
 
 // sendPage sends a page of missed messages to c. If the subscription has then caught up, it
@@ -209,6 +213,7 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 		l.disconnect(c, ResumeFailed, 0)
 		return
 	}
+
 	if n := cu.numSendable(l, c, page.Messages); n < len(page.Messages) {
 		page.Messages, page.Last = page.Messages[:n], false
 	}
@@ -216,6 +221,7 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 		cu.waitForMemory(l, c, r) // The page is read again when memory is free.
 		return
 	}
+
 	s := l.subs.BySet(c, r.ref)
 	before := s.seen
 	cu.bufferPosted(l, c, r)
@@ -224,6 +230,7 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 		l.closeDiscarding(c, Slow, len(out))
 		return
 	}
+
 	live := page.Last && r.lastDropped <= r.position
 	if live {
 		out = cu.appendBuffered(l, out, c, s, r, math.MaxInt64)
@@ -234,6 +241,7 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 		c.aux.removeCatchUp(r)
 		c.aux.addCatchUp(r)
 	}
+
 	l.views.ShareBase(l, c, s)
 	r.pageSize = l.g.memory.CapPage(cap(out))
 	if len(out) > 0 {
@@ -243,7 +251,9 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 		l.sender.Send(l, c, out, 0)
 		l.sender.ClearPosition()
 	}
-	if c.firstCatchUp() != nil && (promise.DeliveryAfterResume.IsKept() || !live) {
+
+	mayContinue := promise.DeliveryAfterResume.IsKept() || !live
+	if c.firstCatchUp() != nil && mayContinue {
 		l.sender.FlushConn(l, c)
 		cu.Advance(l, c)
 	}
@@ -258,13 +268,16 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 	if promise.GapNotices.IsKept() && hasGap {
 		out, stays = cu.appendGap(l, out, c, s, Gap{First: page.From})
 	}
+
 	r.started = true
 	r.isFutureID = false
 	r.newestOnly = false
 	r.since = page.Since
+
 	for i := range page.Messages {
 		m := &page.Messages[i]
-		if promise.GapNotices.IsKept() && stays && r.hasGapBefore(m) && (i > 0 || !hasGap) {
+		isGapReported := i == 0 && hasGap
+		if promise.GapNotices.IsKept() && stays && r.hasGapBefore(m) && !isGapReported {
 			out, stays = cu.appendGap(l, out, c, s, Gap{First: m.ID})
 		}
 		r.skipReplaced(m)
@@ -272,6 +285,7 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 		out = cu.appendMissed(l, out, c, s, r, m)
 		r.position = m.ID
 	}
+
 	if page.Last {
 		r.position = max(r.position, page.UpTo)
 	}
@@ -297,7 +311,9 @@ func (r *catchUp) skipReplaced(next *message.Message) {
 // startsWithGap reports whether the client needs a gap notice before the messages of page.
 func (r *catchUp) startsWithGap(page *channel.Page) bool {
 	hasExpired := r.started && !r.newestOnly && r.since <= r.position && r.position < page.Since
-	return r.isFutureID || hasExpired || page.Gap && (r.covered == 0 || page.From > r.covered)
+	isGapReported := r.covered != 0 && page.From <= r.covered
+	hasNewGap := page.Gap && !isGapReported
+	return r.isFutureID || hasExpired || hasNewGap
 }
 
 // hasGapBefore reports whether a stored message before next, a message from the store, is missing.
@@ -374,12 +390,15 @@ func (cu *catchUps) Buffer(l *loop, c *conn, r *catchUp, messages []*message.Mes
 			r.buffered = append(r.buffered, m)
 		}
 	}
+
 	for l.g.sockets.IsShort() && r.bytes > shortPage && r.buffered[0].Stored() {
 		cu.dropOldest(l, c, r)
 	}
+
 	for {
 		largest, messages, bytes := c.bufferedTotals()
-		if messages <= maxBufferedMessages && (bytes <= maxBufferedBytes || len(largest.buffered) == 1) {
+		hasTooManyBytes := bytes > maxBufferedBytes && len(largest.buffered) != 1
+		if messages <= maxBufferedMessages && !hasTooManyBytes {
 			return
 		}
 		cu.dropOldest(l, c, largest)
@@ -435,6 +454,7 @@ func (cu *catchUps) readInPool(l *loop, c *conn, reserved int64, read func() (si
 		g.replies.Release(1, reserved-kept)
 		l.do(func(l *loop) { l.jobs.QueueResult(from, result) })
 	}
+
 	g.admission.Begin(from)
 	g.replies.Reserve(from, reserved, func() {
 		if !g.pool.RunFor(from, func() { finish(read(), true) }) {

@@ -87,6 +87,7 @@ func (cu *catchUps) ReadFirstPages(l *loop, c *conn, joins []Join) {
 	from := l.peers.Address(l, c)
 	short := l.g.cfg.Backlogs != nil && !slices.ContainsFunc(joins, needsLongRead)
 	room := c.roomInAnswer(len(joins))
+
 	cu.readInPool(l, c, l.g.pages.Reservation(short), func() (size int) {
 		l.g.pages.ReadFirstPages(from, joins, room, short)
 		if slices.ContainsFunc(joins, needsLongRead) {
@@ -131,6 +132,7 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 		// clock, but Start must not take it for an ID that nobody has assigned.
 		s.seen = max(s.seen, position)
 	}
+
 	r := cu.Start(l, c, s, position)
 	j.HasGap = j.HasGap || r.isFutureID
 	r.started, r.isFutureID, r.since = true, false, j.first.since
@@ -138,22 +140,27 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 	if j.HasGap {
 		r.covered = emitted
 	}
+
 	j.Missed, j.More = j.first.messages, j.first.hasMore
 	l.sender.FlushConn(l, c)
 	if n := cu.numSendable(l, c, j.Missed); n < len(j.Missed) {
 		j.Missed, j.More = j.Missed[:n], true
 	}
-	if len(j.Missed) > 0 && (c.out.unsentBytes() > maxUnsentReplies || !cu.MayUse(l, sizeOf(j.Missed))) {
-		// The client has unread output, or memory is short. The catch-up reads these messages again
-		// later.
-		j.Missed, j.More = nil, true
+	if len(j.Missed) > 0 {
+		hasRoom := c.out.unsentBytes() <= maxUnsentReplies && cu.MayUse(l, sizeOf(j.Missed))
+		if !hasRoom {
+			j.Missed, j.More = nil, true // The catch-up reads these messages again later.
+		}
 	}
+
 	if n := len(j.Missed); n > 0 {
 		j.first.answered = &j.Missed[n-1]
 	}
 	r.isAnswered, r.isLong = !j.More, j.More && j.first.isLong
 	r.newestOnly = r.newestOnly && j.More && len(j.Missed) == 0
-	if excluded := func(m message.Message) bool { return m.IsControl() && isExcluded(l, c, &m) }; slices.ContainsFunc(j.Missed, excluded) {
+
+	excluded := func(m message.Message) bool { return m.IsControl() && isExcluded(l, c, &m) }
+	if slices.ContainsFunc(j.Missed, excluded) {
 		j.Missed = slices.DeleteFunc(slices.Clone(j.Missed), excluded)
 	}
 }

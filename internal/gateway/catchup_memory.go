@@ -106,6 +106,7 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 	if continued > 0 {
 		l.g.memory.CatchUpProgress.Store(new(time.Now()))
 	}
+
 	switch {
 	case cu.waiting.Len() == 0:
 		return false
@@ -140,8 +141,10 @@ func (cu *catchUps) isStalled(l *loop) bool {
 	if l.g.sockets.IsShort() {
 		wait = maxShortageWait
 	}
+
 	progress := l.g.memory.CatchUpProgress.Load()
-	return time.Since(cu.waitingSince) > wait && (progress == nil || time.Since(*progress) > wait)
+	hasProgress := progress != nil && time.Since(*progress) <= wait
+	return time.Since(cu.waitingSince) > wait && !hasProgress
 }
 
 // continueOne continues a catch-up that has been taken from the queue of catch-ups waiting for
@@ -171,6 +174,7 @@ func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
 	if c := cu.findWaiting(l, first); c == nil || cu.hasMemoryForNext(l, c.aux.catchUp) {
 		return cu.waiting.Next()
 	}
+
 	top := l.g.memory.FindTopAddress()
 	if top == nil {
 		return next, false
@@ -180,6 +184,7 @@ func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
 	if !ok || c == nil {
 		return next, ok
 	}
+
 	top.free(c.aux.catchUp.nextPageSize(), func() {
 		l.post(func(l *loop) { l.catchUp.continueOne(l, next) })
 	})

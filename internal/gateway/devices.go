@@ -31,7 +31,10 @@ var errPosition = Explained{errors.New("the saved position of the device cannot 
 
 // WantsPosition reports whether the subscription starts after a saved position that has not been
 // read yet. Join.After has no meaning until then.
-func (j *Join) WantsPosition() bool { return j.Device != "" && (!j.Resume || j.Now) }
+func (j *Join) WantsPosition() bool { return j.Device != "" && !j.hasPosition() }
+
+// hasPosition reports whether Join.After is a position from the client or from the store.
+func (j *Join) hasPosition() bool { return j.Resume && !j.Now }
 
 // FindHolders finds out whose positions the requested subscriptions of c use. It refuses an
 // anonymous client that has named a device.
@@ -39,9 +42,12 @@ func (d *devices) FindHolders(l *loop, c *conn, joins []Join) {
 	for i := range joins {
 		j := &joins[i]
 		// With a filter, the default device would acknowledge messages that the user has not seen.
-		if j.Why != 0 || j.holder != nil || j.Device == "" && (!j.DefaultDevice || j.Filter != nil) {
+		usesDefault := j.DefaultDevice && j.Filter == nil
+		hasDevice := j.Device != "" || usesDefault
+		if j.Why != 0 || j.holder != nil || !hasDevice {
 			continue
 		}
+
 		switch holder, err := l.g.HolderOf(l.users.Of(c), j.Claim.Pass, j.deviceName()); {
 		case err == nil:
 			j.holder = &holder
@@ -84,6 +90,7 @@ func (d *devices) Join(l *loop, c *conn, s *subscription, j *Join) {
 		d.joinTemporary(l, c, s, j)
 		return
 	}
+
 	if !j.Restored {
 		// This registers the device, so that it is woken even if it never acknowledges a message.
 		l.g.cfg.Positions.Renew(j.Key, *j.holder, 0)
@@ -91,11 +98,14 @@ func (d *devices) Join(l *loop, c *conn, s *subscription, j *Join) {
 	if !j.Pongs {
 		return
 	}
+
 	sub := d.track(l, c, s, *j.holder)
 	// Let the next pong also acknowledge the ID from which the client has resumed, or the messages
 	// of a gap that the answer reports. The client can send any ID, so the acknowledged ID is
 	// limited to the stored messages of the key.
-	if j.Check && (j.HasGap || !j.Restored && j.After > 0) {
+	hasSentID := !j.Restored && j.After > 0
+	needsReceipt := j.HasGap || hasSentID
+	if j.Check && needsReceipt {
 		sub.hasOnlyResumed = !j.HasGap
 		sub.setSent(min(s.seen, j.first.upto))
 		d.schedule(l, sub.conn)

@@ -221,7 +221,11 @@ func (d *devices) schedule(l *loop, pc *pingedConn) {
 
 // isOverdue reports whether the client has left too many pings unanswered.
 func (pc *pingedConn) isOverdue() bool {
-	return len(pc.marks) > 0 && (pc.isEager || pc.marks[len(pc.marks)-1].pong-pc.pongs >= maxUnansweredPings)
+	if len(pc.marks) == 0 {
+		return false
+	}
+	unanswered := pc.marks[len(pc.marks)-1].pong - pc.pongs
+	return pc.isEager || unanswered >= maxUnansweredPings
 }
 
 // pingReady pings some of the connections that are ready, and reports whether any are left.

@@ -35,7 +35,10 @@ func (j *Join) isTemporary() bool { return j.holder != nil && j.holder.IsTempora
 
 // isResumed reports whether j continues from a position that its client had before. A temporary
 // device without a saved position only starts at the present.
-func (j *Join) isResumed() bool { return j.Resume && !j.Now && (j.Restored || !j.isTemporary()) }
+func (j *Join) isResumed() bool {
+	isNewDevice := !j.Restored && j.isTemporary()
+	return j.hasPosition() && !isNewDevice
+}
 
 // joinTemporary implements devices.Join for a temporary device.
 func (d *devices) joinTemporary(l *loop, c *conn, s *subscription, j *Join) {
@@ -146,6 +149,7 @@ func (d *devices) flushAndDisconnect(l *loop, id id) {
 		return
 	}
 	leaving.isFlushing = true
+
 	disconnect := func(l *loop) {
 		d.leaving = without(d.leaving, id)
 		if c := l.find(id); c != nil {

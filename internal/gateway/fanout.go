@@ -128,11 +128,13 @@ func (fo *fanout) runRound(l *loop, budget int) int {
 			fo.paused = append(fo.paused, ref)
 			continue
 		}
+
 		budget -= fo.advancePass(l, ref, set, min(budget, turnBudget/4))
 		if set.pass.nextIndex > 0 {
 			fo.active = append(fo.active, ref)
 			continue
 		}
+
 		fo.startPause(set)
 		if len(set.pass.pending) > 0 {
 			fo.schedule(l, ref, set)
@@ -140,6 +142,7 @@ func (fo *fanout) runRound(l *loop, budget int) int {
 			fo.endPass(l, ref, set)
 		}
 	}
+
 	fo.active = slices.Delete(fo.active, 0, n)
 	return budget
 }
@@ -180,6 +183,7 @@ func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget in
 			}
 		}
 	}
+
 	weight := pass.weight()
 	budget = max(budget/weight, 1)
 	isDone := false
@@ -193,6 +197,7 @@ func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget in
 		}
 		isDone = set.next(pass.nextIndex) == 0
 	}
+
 	if isDone {
 		pass.nextIndex = 0
 		l.inbox.sampler.choose(pass.current[0])
@@ -219,11 +224,13 @@ func (pass *fanoutPass) weight() int {
 // bytes.
 func (pass *fanoutPass) takePending(b *inbox) {
 	pass.finish(b)
+
 	n, bytes := 0, 0
-	for n < len(pass.pending) && n < maxPassMessages && (n == 0 || bytes < maxPassBytes) {
+	for n < len(pass.pending) && n < maxPassMessages && bytes < maxPassBytes {
 		bytes += pass.pending[n].Size()
 		n++
 	}
+
 	pass.current = append(pass.current, pass.pending[:n]...)
 	pass.pending = slices.Delete(pass.pending, 0, n)
 }
@@ -344,6 +351,7 @@ func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, set *subscriberSet
 	if len(f.starts) == 0 {
 		fo.encode(l, f, set.channel, pass)
 	}
+
 	if f.hasExcept {
 		if rest, excludes := withoutExcluded(l, c, pass.current[first:]); excludes {
 			if len(rest) > 0 {
@@ -356,6 +364,7 @@ func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, set *subscriberSet
 		fo.sendPrefixed(l, c, s, set, pass, f, first, before)
 		return
 	}
+
 	if c.out != nil || c.flags&batched != 0 {
 		if p := fo.policyOf(l, set); p != namespace.SlowClose {
 			l.sender.FlushConn(l, c)
@@ -365,6 +374,7 @@ func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, set *subscriberSet
 			}
 		}
 	}
+
 	fo.delivered += int64(len(pass.current) - first)
 	if pass.hasDeltas() {
 		l.views.SendPatches(l, c, s, pass, f, first)
@@ -396,7 +406,8 @@ func (fo *fanout) encode(l *loop, f *frames, ch *channel.Channel, pass *fanoutPa
 
 // sendPrefixed is like sendPass, but puts the connection's own prefix before each message.
 func (fo *fanout) sendPrefixed(l *loop, c *conn, s *subscription, set *subscriberSet, pass *fanoutPass, f *frames, first int, before int64) {
-	if (c.out != nil || c.flags&batched != 0) && fo.policyOf(l, set) != namespace.SlowClose {
+	hasOutput := c.out != nil || c.flags&batched != 0
+	if hasOutput && fo.policyOf(l, set) != namespace.SlowClose {
 		size := len(f.bytes) - f.starts[first] + (len(pass.current)-first)*c.numSubscriptions()*sizeOfPosition
 		l.sender.FlushConn(l, c)
 		if c.out != nil && l.sender.ExceedsLimits(l, c, size, len(pass.current)-first) {

@@ -49,7 +49,10 @@ func isExcluded(l *loop, c *conn, m *message.Message) bool {
 // subscription s rejects m.
 func isMeantFor(l *loop, c *conn, s *subscription, m *message.Message) bool {
 	w := l.views.Of(c, s)
-	return !isExcluded(l, c, m) && (w == nil || w.view.accepts(m))
+	if isExcluded(l, c, m) {
+		return false
+	}
+	return w == nil || w.view.accepts(m)
 }
 
 // withoutExcluded reports whether any of the messages must not be sent to c. If so, it returns the

@@ -50,10 +50,12 @@ func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p namespace.Slo
 	if p == namespace.SlowLatest {
 		fo.DiscardLatest(l, c, s.ref, true)
 	}
+
 	for i := first; i <= newest; i++ {
 		usable := l.views.Usable(l, c, s, pass, f, i)
 		m, b := pass.current[i], usable.frame(i)
 		l.views.SetBase(c, s.ref, nil)
+
 		full := c.out != nil && l.sender.ExceedsLimits(l, c, len(b), 1)
 		switch {
 		case full && m.Stored():
@@ -114,9 +116,12 @@ func (fo *fanout) keepLatest(l *loop, c *conn, ref uint32, v variant, m *message
 		q = &latestMessages{bySet: make(map[uint32]latestMessage, 1)}
 		c.aux.latest = q
 	}
-	if len(q.bySet) > 0 && (len(q.bySet) >= limits.MaxPendingMessages || q.bytes+m.Size() > limits.MaxPendingBytes) {
+
+	isFull := len(q.bySet) >= limits.MaxPendingMessages || q.bytes+m.Size() > limits.MaxPendingBytes
+	if len(q.bySet) > 0 && isFull {
 		return false
 	}
+
 	q.bySet[ref] = latestMessage{m, l.subs.Set(ref).channel, v}
 	q.bytes += m.Size()
 	l.memory.Update(c)

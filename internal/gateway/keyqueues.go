@@ -76,17 +76,20 @@ func (kq *keyQueues) Enter(t *ticket) {
 func (kq *keyQueues) place(t *ticket) (isAdmitted, isQueued bool) {
 	kq.mu.Lock()
 	defer kq.mu.Unlock()
+
 	q := kq.byKey[t.key]
 	if q == nil {
 		q = new(keyQueue)
 		kq.byKey = with(kq.byKey, t.key, q)
 	}
+
 	if q.waiting.Len() == 0 {
 		if q.admit(t, kq.limit()) {
 			return true, false
 		}
 		q.since, q.finished, q.interval = time.Now(), 0, 0
 	}
+
 	if time.Duration(q.waiting.Ahead(t.from))*q.interval > time.Until(t.deadline) {
 		kq.Refused.Add(1)
 		return false, false

@@ -132,17 +132,20 @@ func (l *loop) turn() (busy bool) {
 	turnStart := l.seconds()
 	l.mu.Lock()
 	l.fence.Check(l)
+
 	l.requests.NewTurn()
 	l.requests.ContinueScheduled(l) // Postponed requests come before new ones.
 	l.tls.DecryptPending(l)
 	l.setup.AdmitWaiting(l)
 	l.poll.dispatch(l)
+
 	l.drainInbox()
 	timeoutsLeft := l.blockedReads.Expire(l, turnBudget)
 	l.fanout.Run(l, turnBudget)
 	l.jobs.ApplyResults(l, maxResultEffortPerTurn)
 	l.runTasks(turnBudget)
 	busy = l.wheel.advance(&l.conns, turnStart, turnBudget, l.handleDue)
+
 	l.sender.Flush(l)
 	overBudget := l.memory.Enforce(l, turnBudget)
 	busy = busy || timeoutsLeft || overBudget || l.fanout.HasWork() || l.hasWork()

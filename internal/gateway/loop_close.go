@@ -39,6 +39,7 @@ func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 		l.closeGracefully(c, why)
 		return
 	}
+
 	if p := c.requestState(); p != nil {
 		p.why, p.retry = why, retry
 		waits := len(p.calls) > 0 && p.calls[0].delaysClose(c, why)
@@ -47,6 +48,7 @@ func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 			return
 		}
 	}
+
 	l.sendDisconnectNotice(c, why, retry, "")
 	l.closeGracefully(c, why)
 }

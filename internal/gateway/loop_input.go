@@ -46,10 +46,12 @@ func (l *loop) input(c *conn, data []byte) {
 		kept.data = append(kept.data, data...)
 		data = kept.bytes()
 	}
+
 	used := 0
 	if !l.awaitsEndOfHeaders(c, data, before) {
 		used = l.consume(c, data)
 	}
+
 	switch rest := data[used:]; {
 	case len(rest) == 0:
 		c.in = nil

@@ -14,7 +14,8 @@ type timer struct {
 
 // nextDue returns the earlier of c's deadline and its next token check, or 0 if it has neither.
 func (c *conn) nextDue() uint32 {
-	if c.tokenCheckAt != 0 && (c.deadline == 0 || c.tokenCheckAt < c.deadline) {
+	isCheckEarlier := c.deadline == 0 || c.tokenCheckAt < c.deadline
+	if c.tokenCheckAt != 0 && isCheckEarlier {
 		return c.tokenCheckAt
 	}
 	return c.deadline

@@ -103,19 +103,24 @@ func (pr *pageReader) readFirstPage(from fair.Address, j *Join, room *atomic.Int
 		pr.checker.LogFailure("missed messages not read", from, j.Key, err)
 		return
 	}
+
 	j.HasGap = page.Gap || j.AssumeGap
 	j.first = firstPage{isRead: true, isLong: j.first.isLong, start: page.From, upto: page.UpTo, since: page.Since}
 	if len(page.Messages) == 0 {
 		return
 	}
+
 	size := int64(0)
 	for i := range page.Messages {
 		m := &page.Messages[i]
-		j.HasGap = j.HasGap || i > 0 && m.Prev > page.Messages[i-1].ID
+		if i > 0 && m.Prev > page.Messages[i-1].ID {
+			j.HasGap = true
+		}
 		if size <= maxAnswerBytes {
 			size += int64(encodedSize(m))
 		}
 	}
+
 	oldest := &page.Messages[0]
 	j.first.start = max(oldest.Prev, (oldest.ID-1)&^(message.IDStep-1))
 	j.first.hasMore = true
@@ -134,8 +139,12 @@ func (pr *pageReader) readFirst(j *Join, short bool) (channel.Page, error) {
 	if !pr.IsCache(j.Key) {
 		return pr.Read(j.Key, j.After, true, short)
 	}
+
 	page, err := pr.ReadNewest(j.Key, j.After, j.Filter, short)
-	page.Gap = page.Gap || len(page.Messages) == 0 && (j.After == 0 || page.From == 0)
+	clientHasValue := j.After != 0 && page.From != 0
+	if len(page.Messages) == 0 && !clientHasValue {
+		page.Gap = true
+	}
 	return page, err
 }
 
@@ -156,10 +165,12 @@ func (pr *pageReader) ReadNewest(key string, position int64, filter *tagfilter.F
 	if err != nil || page.UpTo <= position {
 		return page, err
 	}
+
 	if page, err = pr.Read(key, page.UpTo-1, true, short); err != nil {
 		return page, err
 	}
 	page.Gap = len(page.Messages) == 0 && position > 0
+
 	if n := len(page.Messages); n > 0 {
 		// The page has several messages if the key was pushed to between the two reads.
 		newest := page.Messages[n-1]
@@ -174,6 +185,7 @@ func (pr *pageReader) ReadNewest(key string, position int64, filter *tagfilter.F
 			}
 			newest = *match
 		}
+
 		// A client reports a gap if Prev is above the ID of the last message that it has. Lower
 		// Prev, so that the skipped messages do not look like a gap.
 		newest.Prev = min(newest.Prev, position)
@@ -195,6 +207,7 @@ const (
 func (pr *pageReader) searchBack(key string, position int64, before *message.Message, filter *tagfilter.Filter) (match *message.Message, isComplete bool, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), pr.cfg.StoreTimeout)
 	defer cancel()
+
 	for reads := 0; before.VisiblePrev() > position; reads++ {
 		if reads == maxSearchReads {
 			return nil, false, nil
@@ -207,6 +220,7 @@ func (pr *pageReader) searchBack(key string, position int64, before *message.Mes
 			messages, err = pr.cfg.Keys.Range(ctx, key, position+1, before.ID, false, 1, 0)
 			return nil, len(messages) > 0 && !message.HasGap(messages, position), err
 		}
+
 		for i := range messages {
 			before = &messages[i]
 			if filter.Match(before) {

@@ -158,15 +158,18 @@ const (
 // consumed. The input must not contain WebSocket framing.
 func (rq *requests) startRequests(l *loop, c *conn, b []byte) (used int) {
 	from, next := len(rq.Answers), continueNow
-	// Run at least once, because a WebSocket message may be empty.
-	for started := false; next == continueNow && (used < len(b) || !started) && rq.mayStart(l, c) && !rq.waitsForTurn(c); started = true {
-		n := 0
+	for next == continueNow && rq.mayStart(l, c) && !rq.waitsForTurn(c) {
+		var n int
 		n, next = rq.startRequest(l, c, b[used:])
 		used += n
+		if used >= len(b) { // This check comes last, because a WebSocket message may be empty.
+			break
+		}
 	}
 	if next == needInput {
 		c.ensureRequestState().partial = true
 	}
+
 	rq.SendAnswers(l, c, from)
 	rq.UpdateConn(l, c, b[used:])
 	return used
@@ -178,6 +181,7 @@ func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next nextAc
 	from, do := len(rq.Answers), &rq.step
 	*do = Step{Reply: rq.Answers, Scratch: rq.scratch[c.protocol]}
 	n = l.protocolOf(c).Read(Session{l, c}, b, do)
+
 	next = continueNow
 	switch {
 	case n > 0:
@@ -193,6 +197,7 @@ func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next nextAc
 			p.scan = Scan{}
 		}
 	}
+
 	rq.performStep(l, c, do, n, from)
 	return n, next
 }
@@ -207,6 +212,7 @@ func (rq *requests) performStep(l *loop, c *conn, do *Step, n, from int) {
 	rq.effort += 1 + (len(rq.Answers)-from)/answerBytesPerEffort
 	rq.keepAnswerOrder(l, c, n, from)
 	rq.Answers = l.encoder.Frame(c, rq.Answers, from)
+
 	switch {
 	case do.Push != nil:
 		rq.startPushes(l, c, do, n)
@@ -217,6 +223,7 @@ func (rq *requests) performStep(l *loop, c *conn, do *Step, n, from int) {
 	case do.Wait != nil:
 		l.blockedReads.Start(l, c, do.Wait)
 	}
+
 	if do.HandOver {
 		c.ensureRequestState().handsOver = true
 	}
@@ -233,10 +240,14 @@ func (rq *requests) mayStart(l *loop, c *conn) bool {
 	if c.state != open || c.hasEnded() {
 		return false
 	}
-	if c.out != nil && (c.flags&listensOnly == 0 || rq.hasManyUnsentAnswers(l, c)) {
-		c.ensureRequestState() // c continues when its answers have been written.
-		return false
+	if c.out != nil {
+		waitsForOutput := c.flags&listensOnly == 0 || rq.hasManyUnsentAnswers(l, c)
+		if waitsForOutput {
+			c.ensureRequestState() // c continues when its answers have been written.
+			return false
+		}
 	}
+
 	p := c.requestState()
 	if p == nil {
 		if !rq.stopped || c.flags&listensOnly != 0 {
@@ -244,6 +255,7 @@ func (rq *requests) mayStart(l *loop, c *conn) bool {
 		}
 		p = c.ensureRequestState()
 	}
+
 	switch {
 	case p.pushes >= maxPushesInProgress || p.bytes >= maxBytesInProgress:
 		p.full = true
@@ -266,18 +278,25 @@ func (rq *requests) closeReason(c *conn, p *requestState) Reason {
 // argument "rest" is the input that has not been consumed.
 func (rq *requests) UpdateConn(l *loop, c *conn, rest []byte) {
 	p := c.requestState()
-	if p == nil || c.state != open || len(p.calls) == 0 && rq.closeOrHandOver(l, c, p, rest) {
+	if p == nil || c.state != open {
+		return
+	}
+	if len(p.calls) == 0 && rq.closeOrHandOver(l, c, p, rest) {
 		return
 	}
 	l.memory.Update(c)
+
 	if c.flags&mayHandOver != 0 {
 		// Pause reading while a buffered request could start. That request may hand the connection
 		// over to net/http, and no read may be in progress during a handover.
-		l.setReading(c, !p.inputEnded && (len(rest) == 0 || p.partial) && rq.mayStart(l, c) && !rq.WaitsForInbox(l, c))
+		needsInput := len(rest) == 0 || p.partial
+		l.setReading(c, !p.inputEnded && needsInput && rq.mayStart(l, c) && !rq.WaitsForInbox(l, c))
 	} else {
 		// Keep reading while requests wait, to notice when the peer disconnects.
-		l.setReading(c, !p.inputEnded && (p.partial || len(rest) < maxUnread))
+		acceptsInput := p.partial || len(rest) < maxUnread
+		l.setReading(c, !p.inputEnded && acceptsInput)
 	}
+
 	if read := c.blockedRead(); c.deadline == 0 && read != nil && read.state == following {
 		l.wheel.set(&l.conns, c, l.deadlineIn(followAfterRead))
 	}
@@ -295,7 +314,12 @@ func (rq *requests) closeOrHandOver(l *loop, c *conn, p *requestState, rest []by
 		// Do not send the batch, so that the answers of several connections are sent together.
 		return false
 	}
+
 	l.sender.FlushConn(l, c)
+
+	canStartRest := !p.partial && !p.exclusive
+	canServeRest := canStartRest || c.flags&mayHandOver != 0
+	hasRequestLeft := len(rest) > 0 && canServeRest
 	switch {
 	case why == Slow:
 		l.close(c, Slow)
@@ -305,7 +329,7 @@ func (rq *requests) closeOrHandOver(l *loop, c *conn, p *requestState, rest []by
 		l.closeGracefully(c, why)
 	case c.out != nil:
 		return false // c continues when its output has been written.
-	case p.inputEnded && (len(rest) == 0 || c.flags&mayHandOver == 0 && (p.partial || p.exclusive)):
+	case p.inputEnded && !hasRequestLeft:
 		l.close(c, PeerClosed)
 	case p.handsOver, p.partial && p.inputEnded:
 		l.setup.HandOver(l, c, trimPostNewlines(rest))
@@ -328,10 +352,12 @@ func trimPostNewlines(b []byte) []byte {
 // answered, but they no longer wait for an owner.
 func (rq *requests) EndInput(l *loop, c *conn) {
 	p := c.requestState()
-	if c.state != open || p == nil && c.flags&listensOnly != 0 {
+	isIdleSubscriber := p == nil && c.flags&listensOnly != 0
+	if c.state != open || isIdleSubscriber {
 		l.close(c, PeerClosed)
 		return
 	}
+
 	p = c.ensureRequestState()
 	p.inputEnded = true
 	p.stopWaiting()
@@ -364,6 +390,7 @@ func (rq *requests) readFrame(l *loop, c *conn, b []byte) int {
 		rq.UpdateConn(l, c, b)
 		return 0
 	}
+
 	var part *ws.Assembly
 	if c.aux != nil {
 		part = c.aux.fragments
@@ -376,6 +403,7 @@ func (rq *requests) readFrame(l *loop, c *conn, b []byte) int {
 		rq.handleFrameError(l, c, err)
 		return len(b)
 	}
+
 	if n > 0 {
 		rq.keepFragments(l, c, part)
 		rq.handleMessage(l, c, msg)

@@ -242,6 +242,7 @@ func (rq *requests) continueConn(l *loop, c *conn, p *requestState) {
 	if c.out == nil {
 		p.unsent = unsentAnswers{}
 	}
+
 	from := len(rq.Answers)
 	// A long reply is always the last of the finished calls, because no other request starts while
 	// a call reads from the store.
@@ -260,6 +261,7 @@ func (rq *requests) continueConn(l *loop, c *conn, p *requestState) {
 		rq.endCall(l, call)
 	}
 	p.calls = slices.Delete(p.calls, 0, n)
+
 	if len(p.calls) > 0 && p.calls[0].work != nil {
 		rq.startOldestWork(l, p)
 	}
@@ -267,6 +269,7 @@ func (rq *requests) continueConn(l *loop, c *conn, p *requestState) {
 	if long != nil {
 		rq.SendLong(l, c, long)
 	}
+
 	rq.startServerSteps(l, c, p)
 	if p.rest != nil {
 		rq.finishMessage(l, c)
@@ -306,7 +309,10 @@ func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
 	}
 	receipts, posted := call.start(l, c, pushes)
 	rq.posted |= posted
-	if p := c.requestState(); receipts != nil && (p == nil || len(p.calls) == 0) {
+
+	p := c.requestState()
+	hasEarlierCalls := p != nil && len(p.calls) > 0
+	if receipts != nil && !hasEarlierCalls {
 		if do.Answer != nil {
 			from := len(rq.Answers)
 			rq.Answers = l.encoder.Frame(c, do.Answer(rq.Answers, receipts, false), from)
@@ -314,6 +320,7 @@ func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
 		rq.recycleCall(call)
 		return
 	}
+
 	call.conn = c.id
 	call.answer = do.Answer
 	call.pushes = len(pushes)
@@ -339,6 +346,7 @@ func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
 	if do.Background {
 		call.pushes = maxPushesInProgress / maxBackgroundCalls
 	}
+
 	call.rereads = n == 0
 	call.work, call.reserved, call.busyReply = do.Work, reservationFor(do.MaxReply), do.Busy
 	if do.MaxWait > 0 {
@@ -351,6 +359,7 @@ func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
 		call.reserved = 0
 		call.short = nil
 	}
+
 	rq.addCall(c, call)
 	p := c.aux.requests
 	p.exclusive = call.exclusive
@@ -434,6 +443,7 @@ func (rq *requests) SendAnswers(l *loop, c *conn, from int) {
 			l.sender.Flush(l)
 		}
 	}
+
 	rq.Answers = rq.Answers[:from]
 	if cap(rq.Answers) > maxSpareAnswers && from == 0 {
 		rq.Answers = nil

@@ -248,6 +248,7 @@ func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames, isReady bool
 			l.wheel.set(&l.conns, c, l.deadlineIn(l.g.cfg.IdleTimeout))
 		}
 	}
+
 	if f == &sn.ciphertext {
 		// Copy, so that a few bytes do not keep the shared ciphertext buffer alive.
 		piece.bytes, f = bytes.Clone(piece.bytes), nil
@@ -257,6 +258,7 @@ func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames, isReady bool
 	} else {
 		piece.own = uint32(cap(piece.bytes))
 	}
+
 	c.out.push(&l.memory.Ledger, piece, isReady)
 	l.memory.Update(c)
 	if !c.out.isWaiting {
@@ -357,7 +359,9 @@ func (sn *sender) Ciphertext() *[]byte { return &sn.ciphertext.bytes }
 // ExceedsLimits reports whether adding the given numbers of bytes and messages to c's queue would
 // exceed the limits on pending output. A queue without pending messages accepts any single message.
 func (sn *sender) ExceedsLimits(l *loop, c *conn, bytes, messages int) bool {
+	if messages <= 0 || c.out.messages <= 0 {
+		return false
+	}
 	limits := l.g.limits.Load()
-	return messages > 0 && c.out.messages > 0 &&
-		(c.out.bytes+bytes > limits.MaxPendingBytes || c.out.messages+messages > limits.MaxPendingMessages)
+	return c.out.bytes+bytes > limits.MaxPendingBytes || c.out.messages+messages > limits.MaxPendingMessages
 }

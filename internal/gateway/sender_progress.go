@@ -52,15 +52,18 @@ func (sn *sender) isReceiving(l *loop, c *conn, p poll.Progress) bool {
 	if p.Stalled >= maxStall && !waitsForNode {
 		return false
 	}
+
 	late, ok := sn.late[c.index]
 	if !ok || late.lastRequest != c.lastRequest || late.state != c.state {
 		end := p.Acknowledged + uint64(p.Unacknowledged+sn.Unsent(c))
 		late = lateClient{end: end, since: l.seconds(), lastRequest: c.lastRequest, state: c.state}
 	}
+
 	// The client gets one more interval to handle the output that has just arrived.
 	wasBehind := late.isBehind
+	isInTransit := p.Unacknowledged > 0 && p.Acknowledged < late.end
 	// If the socket stays full, the peer may be a proxy that has yet to pass on what it acknowledged.
-	late.isBehind = p.Unacknowledged > 0 && p.Acknowledged < late.end || c.out != nil
+	late.isBehind = isInTransit || c.out != nil
 	sn.late = with(sn.late, c.index, late)
 	return late.isBehind || wasBehind
 }
@@ -83,13 +86,16 @@ func (sn *sender) IsFinishing(l *loop, c *conn) bool {
 // the kernel keeps, and for how long.
 func (sn *sender) Abandon(l *loop, c *conn) {
 	sn.late = without(sn.late, c.index)
+
 	p := l.engine(c).progress(c)
 	hasVanished := !p.IsBlocked && p.Stalled >= maxStall
 	// Output for a client that has given up would compete with its next connection.
 	hasGivenUp := c.why == PeerClosed && c.flags&isWebSocket != 0
+	isUnwanted := hasVanished || hasGivenUp
 	isSlow := p.IsBlocked || c.why == Slow || c.why == Memory
+
 	switch {
-	case p.Unacknowledged > maxAbandoned && (hasVanished || hasGivenUp),
+	case p.Unacknowledged > maxAbandoned && isUnwanted,
 		isSlow && !l.g.sockets.MayOrphan(p.Unacknowledged):
 		l.engine(c).discardAfter(c, 0)
 	case p.Unacknowledged > 0 && !p.IsBlocked:

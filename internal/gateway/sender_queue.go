@@ -216,6 +216,7 @@ func (sn *sender) HandleWritten(l *loop, c *conn, n int, err error) {
 		l.close(c, Failed)
 		return
 	}
+
 	left := c.out.consume(&l.memory.Ledger, n)
 	if n > 0 {
 		c.out.lastWrite = l.seconds()
@@ -224,6 +225,7 @@ func (sn *sender) HandleWritten(l *loop, c *conn, n int, err error) {
 		c.out = nil
 	}
 	l.memory.Update(c)
+
 	if left {
 		if n > 0 {
 			if c.state == flushing {
@@ -233,6 +235,7 @@ func (sn *sender) HandleWritten(l *loop, c *conn, n int, err error) {
 		}
 		return
 	}
+
 	l.fanout.SendLatest(l, c)
 	switch {
 	case c.state == flushing:

@@ -76,6 +76,7 @@ func (st *setup) matchProtocol(l *loop, c *conn, b []byte) {
 		l.close(c, place.why)
 		return
 	}
+
 	for _, s := range l.listenerOf(c).allServices() {
 		if s.Requests {
 			continue
@@ -133,8 +134,9 @@ func MatchCommand(name string) func(first []byte) Match {
 	return func(first []byte) Match {
 		_, rest, complete := bytes.Cut(first, []byte("\r\n"))
 		n := min(len(rest), len(want))
+		isCountTooLong := !complete && len(first) > longestCount
 		switch {
-		case first[0] != '*' || !complete && len(first) > longestCount || !bytes.EqualFold(rest[:n], want[:n]):
+		case first[0] != '*' || isCountTooLong || !bytes.EqualFold(rest[:n], want[:n]):
 			return No
 		case n < len(want):
 			return NeedMore

@@ -33,12 +33,15 @@ func (st *setup) ReadHeaders(l *loop, c *conn, b []byte) int {
 		st.matchProtocol(l, c, b)
 		return 0
 	}
+
 	size := headersSize(b)
 	limit := l.g.limits.Load().MaxHeadBytes
-	if size > limit || (size == 0 && len(b) > limit) {
+	willExceedLimit := size == 0 && len(b) > limit
+	if size > limit || willExceedLimit {
 		st.refuseLongHeaders(l, c, complete, b)
 		return 0
 	}
+
 	switch {
 	case size == 0:
 	case st.matchRequest(l, c, b):
@@ -109,6 +112,7 @@ func (st *setup) serveWebSocketHandshake(l *loop, c *conn, b []byte, size int) i
 		st.HandOver(l, c, b)
 		return 0
 	}
+
 	if place := l.peers.Place(c); place != nil {
 		l.g.refusals.Log(place.why, l.peers.AddrText(l, c))
 		st.refuseHTTP(l, c, place.refusal())
@@ -118,12 +122,14 @@ func (st *setup) serveWebSocketHandshake(l *loop, c *conn, b []byte, size int) i
 		st.refuseHTTP(l, c, retryLater(retry, why))
 		return size
 	}
+
 	reply, deflate, refused := l.g.cfg.acceptWebSocket(r, p, func() trust.Caller { return l.peers.Caller(l, c) })
 	if refused != nil {
 		l.g.refusals.LogRequest(refused.why, l.peers.AddrText(l, c), r)
 		st.refuseHTTP(l, c, refused)
 		return size
 	}
+
 	l.g.Stats.NoteProxy(r.Header)
 	if st.applyForwardedFor(l, c, r) {
 		st.openWebSocket(l, c, p, reply, deflate, r)
@@ -179,7 +185,11 @@ func (ln *Listener) addWebSocket(route webSocketRoute) {
 func (ln *Listener) webSocketAt(path string) webSocketRoute {
 	if all := ln.webSockets.Load(); all != nil {
 		for _, route := range *all {
-			if route.match == nil && route.path == path || route.match != nil && route.match(path) {
+			matches := route.path == path
+			if route.match != nil {
+				matches = route.match(path)
+			}
+			if matches {
 				return route
 			}
 		}

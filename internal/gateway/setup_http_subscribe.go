@@ -152,6 +152,7 @@ func (g *Gateway) checkAll(ctx context.Context, from fair.Address, joins []Join)
 	if retry, why := g.admission.Refuses(from); why != 0 {
 		return nil, retryLater(retry, why)
 	}
+
 	done := make(chan []Join, 1)
 	g.admission.Begin(from)
 	queued := g.pool.RunFor(from, func() {
@@ -166,6 +167,7 @@ func (g *Gateway) checkAll(ctx context.Context, from fair.Address, joins []Join)
 		g.admission.End(from)
 		return nil, &Refusal{http.StatusServiceUnavailable, "busy", "too many requests wait, try again later", time.Second, AuthFailed}
 	}
+
 	select {
 	case checked := <-done:
 		if refusal := RefusalOfAny(checked); refusal != nil {

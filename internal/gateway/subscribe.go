@@ -51,32 +51,39 @@ func (ss *subscriptions) Advance(l *loop, c *conn, joins []Join) {
 	if ss.startInPool(l, c, joins, tokenStep{}) {
 		return
 	}
+
 	// 2. Apply the access rules.
 	l.g.cfg.Access.Review(Session{l, c}, joins)
+
 	// 3. Ask the backend's hooks if the rules say so. The claim is then complete, and needs a grant.
 	if ss.startHooks(l, c, joins) {
 		return
 	}
 	ss.grantAll(l, c, joins)
+
 	// 4. Check the ring. If another node owns the key, relay its messages or refuse the client.
 	if ss.startInPool(l, c, joins, ringStep{}) {
 		return
 	}
+
 	// 5. Read the saved position of the client's device.
 	l.devices.FindHolders(l, c, joins)
 	if ss.startInPool(l, c, joins, positionStep{}) {
 		return
 	}
+
 	// 6. Read the first page of missed messages, if the answer must contain it.
 	if slices.ContainsFunc(joins, needsFirstPage) {
 		l.catchUp.ReadFirstPages(l, c, joins)
 		return
 	}
+
 	// 7. Get the other nodes' entries of the key's roster, if the client asks for one.
 	if l.rosters.MustSync(l, joins) {
 		l.rosters.Sync(l, c, joins)
 		return
 	}
+
 	// 8. Join the channel, and answer the client.
 	ss.joinAll(l, c, joins)
 }
@@ -160,6 +167,7 @@ func (ss *subscriptions) startHooks(l *loop, c *conn, joins []Join) bool {
 	if !slices.ContainsFunc(joins, needsHook) {
 		return false
 	}
+
 	c.ensureRequestState().exclusive = true
 	id, from := c.id, l.peers.Address(l, c)
 	started := l.g.askers.Run(func(ctx context.Context) {
@@ -240,6 +248,7 @@ func (positionStep) run(ctx context.Context, ck *checker, from fair.Address, j *
 	if !ok {
 		return
 	}
+
 	position, err := ck.cfg.Positions.Position(ctx, g, *j.holder)
 	switch {
 	case errors.Is(err, message.ErrPositionUnsaved):
@@ -254,6 +263,7 @@ func (positionStep) run(ctx context.Context, ck *checker, from fair.Address, j *
 		ck.LogFailure("position of a device not read", from, j.Key, err)
 		return
 	}
+
 	j.Resume, j.Now, j.After = true, false, position
 	j.Restored = err == nil
 }
@@ -268,11 +278,13 @@ func (ss *subscriptions) joinAll(l *loop, c *conn, joins []Join) {
 		ss.refuseAll(l, c, joins, Draining, a.retryTime())
 		return
 	}
+
 	ss.identify(l, c, joins)
 	if c.exceedsUserLimit() {
 		ss.refuseAll(l, c, joins, UserLimit, 0)
 		return
 	}
+
 	had := c.hasSubscriptions()
 	for i := range joins {
 		if j := &joins[i]; j.Why == 0 {
@@ -283,6 +295,7 @@ func (ss *subscriptions) joinAll(l *loop, c *conn, joins []Join) {
 		l.g.Stats.Subscribed.Add(1)
 		l.peers.Prove(l, c)
 	}
+
 	ss.answerJoins(l, c, joins)
 	l.memory.Update(c)
 	l.catchUp.Advance(l, c)
@@ -320,6 +333,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 		ss.observe(l, c, s, j)
 		return
 	}
+
 	if l.g.rosters.IsFull(j) {
 		j.Why, j.Err = SubscriberLimit, ErrTooManyMembers
 		return
@@ -336,9 +350,11 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	if j.Relay {
 		s.kinds |= relayed
 	}
+
 	l.tokens.KeepPass(l, c, s, j.Claim.Pass)
 	ss.observe(l, c, s, j)
 	l.rosters.Join(l, c, s, j)
+
 	switch {
 	case j.Check:
 		l.catchUp.StartAfterFirstPage(l, c, s, j)
@@ -348,6 +364,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 		j.HasGap = l.catchUp.Start(l, c, s, j.After).isFutureID
 	}
 	j.From = s.seen
+
 	l.devices.Join(l, c, s, j)
 	l.views.Join(l, c, s, j)
 }

@@ -193,6 +193,7 @@ func (ss *subscriptions) insert(c *conn, s subscription) *subscription {
 		c.first = s
 		return &c.first
 	}
+
 	all := c.ensureAux().subscriptions
 	if all == nil {
 		all = new(extraSubscriptions)
@@ -203,6 +204,7 @@ func (ss *subscriptions) insert(c *conn, s subscription) *subscription {
 		all.hashRests = append(all.hashRests, [hashRestSize]byte{})
 	}
 	all.nameBytes += len(ss.NameOf(s.ref).name)
+
 	switch {
 	case all.index != nil:
 		all.index[ss.NameOf(s.ref)] = len(all.list) - 1
@@ -223,6 +225,7 @@ func (ss *subscriptions) delete(l *loop, c *conn, s *subscription) {
 		c.first = subscription{}
 		return
 	}
+
 	all := c.aux.subscriptions
 	name, last := ss.NameOf(s.ref), &all.list[len(all.list)-1]
 	all.nameBytes -= len(name.name)
@@ -234,6 +237,7 @@ func (ss *subscriptions) delete(l *loop, c *conn, s *subscription) {
 		all.hashRests[indexOf(all.list, s)] = all.hashRests[n]
 		all.hashRests = all.hashRests[:n]
 	}
+
 	*s = *last
 	all.list = all.list[:len(all.list)-1]
 	if len(all.list) <= maxLinearSearch {
@@ -253,6 +257,7 @@ func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, kinds kind
 		s.kinds |= kinds
 		return s, 0, false, nil
 	}
+
 	var ch *channel.Channel
 	var ref uint32
 	var startID int64
@@ -267,6 +272,7 @@ func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, kinds kind
 	if err != nil {
 		return nil, 0, false, err
 	}
+
 	if s == nil {
 		ss.enterSet(c, ch, ref)
 		s = ss.insert(c, subscription{ref: ref})
@@ -292,6 +298,7 @@ func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet
 	ch := ss.sets.At(s.ref).channel
 	keys, before := l.g.cfg.Keys, s.kinds
 	s.kinds &^= kinds &^ (observed | listens) // Rooms.Leave needs these two flags, and clears them.
+
 	removed := func(k kindSet) bool { return before&k != 0 && s.kinds&k == 0 }
 	if removed(liveKinds) {
 		if c.isPinged {
@@ -307,6 +314,7 @@ func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet
 	if removed(follows) {
 		keys.Unfollow(l.id, ch)
 	}
+
 	if s.kinds&^markFlags == 0 {
 		ref := s.ref
 		ss.delete(l, c, s)
@@ -462,6 +470,7 @@ func (ss *subscriptions) End(l *loop, c *conn, s *subscription, why Reason) {
 			return // Ending the blocking read has already removed the subscription or closed c.
 		}
 	}
+
 	notice, stays := l.protocolOf(c).Ended(Session{l, c}, nil, name.name, why)
 	if len(notice) > 0 {
 		l.sender.Send(l, c, l.encoder.Frame(c, notice, 0), 1)
@@ -470,6 +479,7 @@ func (ss *subscriptions) End(l *loop, c *conn, s *subscription, why Reason) {
 		l.disconnect(c, why, 0)
 		return
 	}
+
 	s = ss.ByName(c, name)
 	l.inspector.ReportLeft(l, c, s, why)
 	ss.Remove(l, c, s, allKinds)

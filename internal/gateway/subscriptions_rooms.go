@@ -187,6 +187,7 @@ func (ss *subscriptions) observe(l *loop, c *conn, s *subscription, j *Join) {
 	if j.Again || j.Way == Pattern || s.kinds&observed != 0 {
 		return
 	}
+
 	rs := &ss.Rooms
 	if d := detailsOf(j); d != (memberDetails{}) {
 		rs.setDetails(c, s, d)
@@ -194,6 +195,7 @@ func (ss *subscriptions) observe(l *loop, c *conn, s *subscription, j *Join) {
 	if j.Notices {
 		s.kinds |= listens
 	}
+
 	if rs.all == nil {
 		return
 	}

@@ -54,6 +54,7 @@ func (ts *tlsSessions) Decrypt(l *loop, c *conn, b []byte) {
 	if c.isClosing() {
 		return
 	}
+
 	s := c.aux.tls
 	s.Receive(b)
 	for c.flags&paused == 0 && !c.isClosing() {
@@ -63,6 +64,7 @@ func (ts *tlsSessions) Decrypt(l *loop, c *conn, b []byte) {
 		if n > 0 {
 			l.input(c, ts.plaintext[:n])
 		}
+
 		if err != nil && !c.hasEnded() {
 			ts.handleDecryptError(l, c, err)
 		}
@@ -73,6 +75,7 @@ func (ts *tlsSessions) Decrypt(l *loop, c *conn, b []byte) {
 			break
 		}
 	}
+
 	s.Suspend()
 	l.memory.Update(c)
 }

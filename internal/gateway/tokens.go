@@ -99,6 +99,7 @@ func (tc *tokenChecker) startCheck(l *loop, c *conn) {
 	if len(checks) == 0 {
 		return
 	}
+
 	id, from := c.id, l.peers.Address(l, c)
 	idle := Session{l, c}.Idle() + tick // Idle counts whole seconds, so round it up.
 	tc.running++
@@ -138,6 +139,7 @@ func (tc *tokenChecker) applyChecks(l *loop, id id, checks []tokenCheck) {
 		if c == nil || c.isClosing() {
 			return
 		}
+
 		s := l.subs.ByName(c, k.name)
 		switch {
 		// The subscription has ended or got another token meanwhile.

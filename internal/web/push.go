@@ -55,6 +55,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	if err != nil {
 		return nil, nil, err
 	}
+
 	s := l.cfg.Settings()
 	push, lifetime := message.Push{Key: key, IdemKey: idempotencyKey}, namespace.DefaultLifetime
 	if q.Has("expire") {
@@ -63,6 +64,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 		}
 	}
 	s.Namespaces.SetLifetime(&push, lifetime)
+
 	if q.Has("wake_after") {
 		if push.WakeAfter, err = parseWakeAfter(q.Get("wake_after"), BadParameter); err != nil {
 			return nil, nil, err
@@ -74,6 +76,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	if err := applyQueryOptions(q, &push); err != nil {
 		return nil, nil, err
 	}
+
 	if err := checkNoEncoding(r); err != nil {
 		return nil, nil, err
 	}
@@ -90,6 +93,7 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 		return nil, nil, bodyTooLarge("max_message_bytes", s.MaxMessageBytes)
 	}
 	push.Payload, push.Text = payload, isKnownText(payload, contentType)
+
 	if warning := l.warnAboutKey(key); warning != nil {
 		err = warning
 	}

@@ -48,6 +48,7 @@ func (l *listener) pushHandler(p *pushRoute) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r, cancel := withWorkTimeout(r)
 		defer cancel()
+
 		pushes, bad, err := p.read(w, r)
 		if refusal := l.checkEditRight(r, pushes); refusal != nil {
 			pushes, err = nil, refusal
@@ -57,8 +58,10 @@ func (l *listener) pushHandler(p *pushRoute) http.Handler {
 			head.send(w, body)
 			return
 		}
+
 		receipts := l.publish(r.Context(), pushes, bad)
 		l.auditEdits(r, pushes, receipts)
+
 		body, head := p.appendResponse(nil, p.pattern, pushes, receipts)
 		if err != nil && head.status == http.StatusOK {
 			body = appendWarning(body, err)

@@ -63,9 +63,11 @@ func (a *Authority) Grant(c grant.Claim) (_ grant.Grant, err error) {
 	case c.Signer != 0 && !a.JWT.Trusts(auth.Signer(c.Signer)):
 		return grant.Grant{}, auth.ErrWithdrawn
 	}
+
 	if c.Pass, err = a.JWT.Confirm(c.Pass); err != nil {
 		return grant.Grant{}, err
 	}
+
 	switch verdict := a.Verdict(c); {
 	case verdict == auth.AskBackend:
 		return grant.Grant{}, ErrAsk
@@ -82,9 +84,11 @@ func (a *Authority) Grant(c grant.Claim) (_ grant.Grant, err error) {
 func MayBeRevoked(issuer grant.Issuer, c grant.Claim) bool {
 	c.Need = 0 // The access rules do not matter here.
 	_, err := issuer.Grant(c)
+
 	// The tag of a registered token can match a withdrawn signer by chance, and would do so again
 	// after every verification.
-	return err == grant.ErrRemoved || err == auth.ErrWithdrawn && !auth.IsRegistered(c.Pass)
+	isWithdrawn := err == auth.ErrWithdrawn && !auth.IsRegistered(c.Pass)
+	return err == grant.ErrRemoved || isWithdrawn
 }
 
 // A Question has what the subscribe hook gets in addition to a claim.

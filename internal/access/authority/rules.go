@@ -74,6 +74,7 @@ func decide(access *auth.Access, c *grant.Claim, action auth.Action) auth.Verdic
 	case isAnswerOutdated(access, r):
 		r.Proof = message.IdentityProof
 	}
+
 	verdict := access.Decide(r)
 	if c.Rules == grant.AnyProtocol && action == auth.History && access.ShowsHistoryToConnection(r, c.IsListed) {
 		return auth.Allowed

@@ -114,7 +114,8 @@ func (*Protocol) MaxMessage(limits *gateway.Limits) int {
 // Opened implements gateway.WebSocket.
 func (p *Protocol) Opened(s gateway.Session, r *http.Request, _ *gateway.Step) {
 	c := &client{format: frameJSON}
-	if ws.Offers(r, subprotocol) || r.URL.RawQuery != "" && r.URL.Query().Get("format") == "protobuf" {
+	queryNamesProtobuf := r.URL.RawQuery != "" && r.URL.Query().Get("format") == "protobuf"
+	if ws.Offers(r, subprotocol) || queryNamesProtobuf {
 		c.format = frameProtobuf
 		s.SetBinary()
 	}
@@ -150,7 +151,8 @@ func isObject(line []byte) bool { return bytes.HasPrefix(bytes.TrimSpace(line), 
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	c := s.State().(*client)
 	cmd, n, err := c.parseNext(in)
-	if err != nil || !c.IsIdentified() && cmd.Connect == nil {
+	precedesConnect := !c.IsIdentified() && cmd.Connect == nil
+	if err != nil || precedesConnect {
 		s.LogMistake("", "a Centrifuge command is malformed, or the first one is not connect; a WebSocket without an SDK needs /sub")
 		do.Close = gateway.BadCommand
 		return len(in)
@@ -158,14 +160,17 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	if cmd == (command{}) && !c.format.isProtobuf() && !isObject(in[:n]) {
 		return n // An empty line must not count as a pong.
 	}
+
 	if cmd.Subscribe != nil {
 		return p.subscribe(s, c, &cmd, in, n, do)
 	}
+
 	answer, err := p.execute(s, c, &cmd, do)
 	if err == clients.ErrPending {
 		return 0 // No input is consumed, so the gateway passes the same command again later.
 	}
-	if do.Close == 0 && (answer != nil || err != nil) {
+	hasAnswer := answer != nil || err != nil
+	if do.Close == 0 && hasAnswer {
 		do.Reply = c.format.appendAnswer(do.Reply, cmd.ID, answer, err)
 	}
 	return n

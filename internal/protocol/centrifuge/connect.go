@@ -15,12 +15,14 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 		do.Close = gateway.BadCommand
 		return nil, nil
 	}
+
 	answer := &reply{ID: cmd.ID}
 	request := cmd.Connect.convert(answer)
 	identity, err := p.cfg.Clients.Authenticate(s, &request, do)
 	if err != nil {
 		return nil, err
 	}
+
 	p.logIgnoredOptions(request.Data, "")
 	if request.Device, err = parseDevice(request.Data, clients.Device{}); err != nil {
 		return nil, invalid(err)
@@ -29,6 +31,7 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	c.countsInbox = hasOption(request.Data, inboxOption)
 	keepAlive := p.keepAliveFor(c, &request, identity)
 	request.NoPongs = keepAlive == noPongs
+
 	refreshAt, err := p.cfg.Clients.Identify(s, identity, &request, do)
 	if err != nil {
 		return nil, err
@@ -38,9 +41,11 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 		// The SDKs hide unknown members of the answer, so a notice before it confirms the option.
 		do.Reply = c.format.appendReply(do.Reply, &reply{Push: &push{Message: &messagePush{[]byte(`{"` + streamsOption + `":true}`)}}})
 	}
+
 	// The random delay spreads pings over time. It is always short, because centrifuge-js resets
 	// its reconnect delay only at the first ping.
 	c.SchedulePing(s, rand.N(minPingInterval)+time.Second)
+
 	answer.Connect = &connectResult{
 		Client: s.ClientID(), Version: serverVersion, Data: c.format.data(identity.Data),
 		Ping: uint32(p.pingInterval(c) / time.Second), Pong: !request.NoPongs,

@@ -58,6 +58,7 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	if !p.cfg.Clients.Due(s, do) {
 		return
 	}
+
 	c := s.State().(*client)
 	// While the connection's input is held, the answer to the last ping may be among that input.
 	isLate := c.pinged && !s.IsInputHeld()
@@ -69,6 +70,7 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 		do.Close = gateway.HeartbeatTimeout
 		return
 	}
+
 	switch {
 	case !c.format.isFrame():
 		s.ResetIdle()

@@ -68,11 +68,16 @@ func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.
 		case r.Header.Get("Content-Type") == "application/octet-stream":
 			c.format, contentType = lineProtobuf, "application/octet-stream"
 		}
+
 		// A link or an image on any website can cause a GET request with the user's cookies and
 		// without an Origin header. Such a request must not act in the name of the user.
-		if headers := p.cfg.Clients.Forwarded(r); headers != "" && (r.Method != http.MethodGet || !c.publishesOrCalls(first)) {
-			c.SetHeaders(headers)
+		if headers := p.cfg.Clients.Forwarded(r); headers != "" {
+			mayBeForged := r.Method == http.MethodGet && c.publishesOrCalls(first)
+			if !mayBeForged {
+				c.SetHeaders(headers)
+			}
 		}
+
 		rand.Read(c.stream().secret[:])
 		err = ln.Open(w, r, p, c, gateway.StreamHead(w.Header().Clone(), contentType), first)
 		if refusal := (*gateway.Refusal)(nil); errors.As(err, &refusal) {

@@ -49,6 +49,7 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	case err != nil:
 		return err
 	}
+
 	p.logIgnoredOptions(r.Data, r.Channel)
 	device, err := parseDevice(r.Data, c.Device())
 	if device.Name != "" && device.Ack != clients.AckManual && c.keepAlive == noPongs {
@@ -57,11 +58,13 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	if err != nil {
 		return invalid(err)
 	}
+
 	policy := s.Limits().Namespaces.For(r.Channel)
 	filter, err := c.format.parseFilter(r.Filter, policy)
 	if err != nil {
 		return invalid(err)
 	}
+
 	sub := r.convert()
 	sub.ID, sub.Device = id, device
 	sub.IsForStream = c.readsStreams && hasOption(r.Data, streamsOption)
@@ -72,6 +75,7 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	if err := p.cfg.Clients.Subscribe(s, &sub, do); err != nil {
 		return err
 	}
+
 	// Each filter would need patches of its own, so a subscription with a filter gets no deltas.
 	j := &do.Join[len(do.Join)-1]
 	j.Filter = filter
@@ -120,6 +124,7 @@ const (
 func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, keepOpen bool) {
 	c := s.State().(*client)
 	c.forgetPositions()
+
 	var outer *reply // the answer to the connect or refresh command that started the subscriptions
 	delayed := false
 	keepOpen = p.cfg.Clients.Joined(s, joins, func(sub clients.Subscribed) {
@@ -136,11 +141,15 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 		default:
 			dst = c.format.appendSubscribePush(dst, j, r.Subscribe)
 		}
-		if r.Subscribe != nil && (j.More || len(j.Missed) > 0 && c.format.isProtobuf()) {
+
+		hasProtobufBacklog := len(j.Missed) > 0 && c.format.isProtobuf()
+		needsDelay := j.More || hasProtobufBacklog
+		if r.Subscribe != nil && needsDelay {
 			s.Delay(j.Key, c.format.delay())
 			delayed = true
 		}
 	})
+
 	if keepOpen && outer != nil {
 		dst = c.format.appendReply(dst, outer)
 	}
@@ -160,6 +169,7 @@ func (f format) subscribeReply(sub *clients.Subscribed) *reply {
 	case sub.IsRefresh:
 		return &reply{SubRefresh: &refreshResult{Expires: expires, TTL: ttl}}
 	}
+
 	r := &subscribeResult{
 		Expires: expires, TTL: ttl, Recoverable: !sub.IsLiveOnly, Positioned: !sub.IsLiveOnly, Epoch: Epoch, Offset: sub.Position, Data: f.data(sub.Data),
 		WasRecovering: sub.WasRecovering, Recovered: sub.HasRecovered,
@@ -228,8 +238,15 @@ func (f format) parseFilter(encoded []byte, policy *namespace.Policy) (*tagfilte
 	case len(encoded) > maxEncodedFilter:
 		return nil, errFilterSize
 	}
+
 	var root tagfilter.Node
-	if f.isProtobuf() && parseFilterNode(&root, encoded, 1) != nil || !f.isProtobuf() && json.Unmarshal(encoded, &root) != nil {
+	var err error
+	if f.isProtobuf() {
+		err = parseFilterNode(&root, encoded, 1)
+	} else {
+		err = json.Unmarshal(encoded, &root)
+	}
+	if err != nil {
 		return nil, errFilterShape
 	}
 	return tagfilter.New(&root)

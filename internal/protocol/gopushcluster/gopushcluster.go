@@ -75,11 +75,13 @@ func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) in
 	if scan := s.Scan(in); scan != nil && (*resp.Progress)(scan).Incomplete(in, bounds) {
 		return 0
 	}
+
 	var argBuf [8][]byte
 	args, n, err := resp.ParseCommand(argBuf[:0], in, bounds)
 	if err == nil && n == 0 && s.Kind() == gateway.Public {
 		return 0
 	}
+
 	var sub wire.Sub
 	var key string
 	switch {
@@ -105,6 +107,7 @@ func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) in
 		refuse(do, reason, "")
 		return len(in)
 	}
+
 	subscribe(s, &sub, sub.Variant(), do)
 	return n
 }
@@ -304,7 +307,8 @@ func (Protocol) Due(s gateway.Session, do *gateway.Step) {
 // Bye tells a TCP client how long to wait before it reconnects. Only clients that subscribed with a
 // message ID to resume from get this notice. WebSocket clients get the time in the close frame.
 func (Protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, retry time.Duration) []byte {
-	if retry == 0 && reason != gateway.Draining || s.IsWebSocket() || s.Period()&resumedFlag == 0 {
+	hasRetryTime := retry != 0 || reason == gateway.Draining
+	if !hasRetryTime || s.IsWebSocket() || s.Period()&resumedFlag == 0 {
 		return dst
 	}
 	return wire.AppendRetry(dst, retry)

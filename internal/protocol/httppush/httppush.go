@@ -82,6 +82,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		do.Later = true
 		return 0
 	}
+
 	c, _ := s.State().(*connection)
 	if c == nil {
 		c = &connection{pusher: p.Pushers(s.Caller(), s.Peer())}
@@ -92,6 +93,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		r = new(http1.Request)
 		do.Scratch = r
 	}
+
 	n, strict := http1.Parse(r, in, http1.Limits{MaxHeaderBytes: min(s.Limits().MaxHeadBytes, maxHeaderBytes), MaxBodyBytes: maxBodyBytes})
 	if strict && n == 0 {
 		if !s.IsPartial() {
@@ -99,6 +101,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		}
 		return 0
 	}
+
 	if strict {
 		do.Push, do.Answer = c.pusher(r)
 	}
@@ -106,6 +109,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		do.HandOver = true
 		return 0
 	}
+
 	if !s.KeepsAlive() {
 		closeAfterAnswer(do)
 	}
