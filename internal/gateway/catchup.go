@@ -19,6 +19,8 @@ type catchUps struct {
 	waiting fair.Queue[id] // connections that wait for memory; see catchup_memory.go
 	// waitingSince is the time at which a catch-up was last added to an empty queue.
 	waitingSince time.Time
+	// lastShortage is when isStalled last found the kernel's memory short.
+	lastShortage time.Time
 }
 
 // HasWaiting reports whether any catch-up waits for memory.

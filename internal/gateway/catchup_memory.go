@@ -137,8 +137,12 @@ func (cu *catchUps) neededByFirst(l *loop) int {
 // while no waiting catch-up of any loop has obtained memory. All loops count, because a loop that
 // frees memory gives it to its own catch-ups before the other loops notice.
 func (cu *catchUps) isStalled(l *loop) bool {
-	wait := maxMemoryWait
 	if l.g.sockets.IsShort() {
+		cu.lastShortage = time.Now()
+	}
+	// When a shortage ends, the clients still need time to receive the pages that it has held back.
+	wait := maxMemoryWait
+	if time.Since(cu.lastShortage) < maxMemoryWait {
 		wait = maxShortageWait
 	}
 

@@ -223,8 +223,11 @@ type busySocket struct {
 	conn id
 	http *httpConn
 
-	bytes  int64 // memory in the kernel
-	queued int64 // memory of the output queue; set by findStalled
+	bytes int64 // memory in the kernel
+
+	// findStalled sets these fields.
+	queued  int64         // memory of the output queue
+	stalled time.Duration // see poll.Progress
 }
 
 // measure calls visit concurrently for the sockets that have output. It returns early if ctx ends.

@@ -41,10 +41,11 @@ func hasStoppedReading(p poll.Progress) bool { return p.IsBlocked && p.Stalled >
 
 // closeStalled closes stalled clients, the largest first, while they hold over three quarters of
 // the limit. If other output waits for max_memory_bytes, their queues may also keep only half of
-// that.
+// that. Catch-ups can wait longer than pushes, so they give a client maxMemoryWait to read again.
 func (sb *socketBudget) closeStalled(ctx context.Context) {
 	maxHeld, maxQueued := sb.Limit()/4*3, sb.memory.Limit()/2
-	needsQueues := sb.memory.Used() > sb.memory.FanoutLimit() || sb.stats.WaitingForMemory.Load() > 0
+	delaysPushes := sb.memory.Used() > sb.memory.FanoutLimit()
+	needsQueues := delaysPushes || sb.stats.WaitingForMemory.Load() > 0
 	hasRoom := sb.Measured() <= maxHeld && !needsQueues
 	if hasRoom || !sb.IsShort() {
 		return
@@ -52,10 +53,11 @@ func (sb *socketBudget) closeStalled(ctx context.Context) {
 
 	var held, queued int64
 	for _, s := range sb.findStalled(ctx) {
+		isOverdue := delaysPushes || s.stalled >= maxMemoryWait
 		switch {
 		case held+s.bytes > maxHeld:
 			sb.close(s, errFullSockets)
-		case needsQueues && queued+s.queued > maxQueued:
+		case needsQueues && isOverdue && queued+s.queued > maxQueued:
 			sb.close(s, errFullQueues)
 		default:
 			held += s.bytes
@@ -74,9 +76,12 @@ func (sb *socketBudget) findStalled(ctx context.Context) []busySocket {
 	var mu sync.Mutex
 	var stalled []busySocket
 	sb.measure(ctx, func(s busySocket, fd int32) {
-		if p := sb.progressOf(fd); !hasStoppedReading(p) && p.Silent < maxSilence {
+		p := sb.progressOf(fd)
+		if !hasStoppedReading(p) && p.Silent < maxSilence {
 			return
 		}
+
+		s.stalled = p.Stalled
 		if s.loop != nil {
 			s.queued = int64(s.loop.conns.At(s.conn.index).out.memoryShare())
 		}

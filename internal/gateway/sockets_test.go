@@ -253,6 +253,45 @@ func TestPrivateBurstWaitsInTheInbox(t *testing.T) {
 	}
 }
 
+// The pages of the first clients use all memory for catch-ups, so the other clients wait.
+func TestWaitingCatchUpsCloseOnlyLongStalledClients(t *testing.T) {
+	t.Parallel()
+	const size = 200_000
+	resume := func(k *fakeKernel, client poll.Progress) {
+		k.push("o", 1, size)
+		for range 25 {
+			k.join("o", client)
+		}
+	}
+	expectAllOpen := func(t *testing.T, k *fakeKernel) {
+		if waits := k.f.loop.catchUp.HasWaiting(); k.closed() > 0 || !waits {
+			t.Errorf("%d clients were closed, want 0; catch-ups wait: %v", k.closed(), waits)
+		}
+	}
+
+	runWithKernel(t, "short pause", func(t *testing.T, k *fakeKernel) {
+		resume(k, stalledClient)
+		k.run(10)
+		expectAllOpen(t, k)
+	})
+	runWithKernel(t, "long pause", func(t *testing.T, k *fakeKernel) {
+		resume(k, poll.Progress{IsBlocked: true, Stalled: maxMemoryWait})
+		last := k.join("o", healthyClient)
+		k.run(20)
+		k.expect(last, size)
+	})
+	runWithKernel(t, "end of the shortage", func(t *testing.T, k *fakeKernel) {
+		resume(k, tunnelClient)
+		k.run(70)
+
+		l := k.f.loop
+		l.g.sockets.shortAt.Store(0)
+		l.memory.Enforce(l, turnBudget)
+		k.run(1)
+		expectAllOpen(t, k)
+	})
+}
+
 // The net engine calls Prepare after each write, even if a new queue has just begun to wait. An
 // acknowledgement may have arrived in between.
 func TestQueueMayBeWrittenBeforeItsTurn(t *testing.T) {

@@ -129,6 +129,7 @@ func TestStalledCrowdHoldsLimitedKernelMemory(t *testing.T) {
 			}
 
 			testkit.Eventually(t, "the metric shows the output", func() bool { return n.MetricValue("gopush_socket_memory_bytes") > limit/8 })
+			testkit.Eventually(t, "the metric shows the shortage", func() bool { return n.MetricValue("gopush_socket_memory_short") == 1 })
 			if got := n.MetricValue("gopush_socket_memory_max_bytes"); got != limit {
 				t.Errorf("the limit is %v bytes, want %d", got, limit)
 			}
