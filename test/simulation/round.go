@@ -39,6 +39,7 @@ func (w *world) playRound(number int) {
 		r.startKey(fmt.Sprintf("%sr%dk%02d", kernel.Pick("", "", "", roomPrefix, shortPrefix), number, i))
 	}
 	r.startFaults()
+	r.slowDownStore()
 	r.active.Wait()
 
 	w.trace.Printf(trace.Cluster, "all faults and pushes are over")
@@ -121,7 +122,16 @@ func (r *round) startFaults() {
 	if r.scenario.setup == deploy && !kernel.OneIn(4) {
 		r.after(rand.N(2*time.Second), func() { r.inject(replacement, shortDuration()) })
 	}
-	if kernel.OneIn(2) {
+}
+
+// slowDownStore often makes the store slow for as long as the round's pushes last.
+func (r *round) slowDownStore() {
+	switch {
+	case kernel.OneIn(3):
+		r.trace.Printf(trace.Cluster, "the store answers reads late for %v", activeTime)
+		r.database.ReadDelay = 2 * time.Second
+		r.after(activeTime, func() { r.database.ReadDelay = 0 })
+	case kernel.OneIn(2):
 		r.trace.Printf(trace.Cluster, "the store lags for %v", activeTime)
 		r.database.IsLagging = true
 		r.after(activeTime, func() { r.database.IsLagging = false })

@@ -3,6 +3,7 @@ package database
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"time"
@@ -83,6 +84,9 @@ func call[T any](ctx context.Context, c *conn, k kind, apply func(context.Contex
 		if !isLost {
 			r.Value, r.Err = apply(context.WithoutCancel(ctx))
 			c.stall(k)
+		}
+		if k == keyRead && c.server.ReadDelay > 0 {
+			time.Sleep(rand.N(c.server.ReadDelay))
 		}
 		if isLost || c.breaks() {
 			r = store.Result[T]{Err: fmt.Errorf("%w: connection reset", k.unanswered)}

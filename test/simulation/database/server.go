@@ -30,6 +30,9 @@ type Server struct {
 	// IsLagging makes some calls for keys take seconds. Leases and items stay fast, so the cluster
 	// stays together.
 	IsLagging bool
+	// ReadDelay is the longest time by which the answers to reads of keys are late. Writes overtake
+	// them, as they do in a pool of connections.
+	ReadDelay time.Duration
 
 	network  *network.Network
 	endpoint *network.Endpoint
