@@ -71,7 +71,8 @@ func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
 // merge adds the values of a TOML table, whose names get the given prefix.
 func (v values) merge(prefix string, table map[string]any) {
 	for name, value := range table {
-		switch name = prefix + name; value := value.(type) {
+		name = prefix + name
+		switch value := value.(type) {
 		case map[string]any:
 			v.merge(name+".", value)
 		case []map[string]any:

@@ -241,8 +241,8 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 	// channel has sent to subscribers or knows to be stored, the subscribers have missed that
 	// message. This happens, for example, if the missed message reached the store only after this
 	// node had read the store.
-	hasSkippedPrev := c.state&loaded != 0 && m.Prev > c.lastStored
-	if m.Prev > c.highWater || hasSkippedPrev {
+	isPrevUnknown := c.state&loaded != 0 && m.Prev > c.lastStored
+	if m.Prev > c.highWater || isPrevUnknown {
 		touched = e.disconnectForGap(c)
 	} else if c.state&loaded == 0 && m.Prev > 0 && !m.Stored() {
 		// The message m.Prev may have been stored after the query of a blocking read. Such reads

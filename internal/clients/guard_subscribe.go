@@ -219,8 +219,10 @@ func (g *Guard) needsConnectHook(joins []gateway.Join) bool {
 // once its user is known.
 func (g *Guard) userCouldSubscribe(key string) bool {
 	a := g.Access()
-	namesUsers := a.Namespaces.For(key).Markers == namespace.MarkersUsers && a.ReservedFor(key) != nil
-	return namesUsers || a.Class(auth.Request{Action: auth.Subscribe, Key: key}) > namespace.Token
+	if a.Class(auth.Request{Action: auth.Subscribe, Key: key}) > namespace.Token {
+		return true
+	}
+	return a.Namespaces.For(key).Markers == namespace.MarkersUsers && a.ReservedFor(key) != nil
 }
 
 // ask sets Join.Ask for the subscriptions that need an answer from the backend. If needsConnect is

@@ -128,7 +128,10 @@ func (g *Guard) connectHookDecides(key string, from hooks.Caller) bool {
 	}
 	// If the request has headers for the hook, such as a cookie, the hook can identify the client
 	// and grant it any key.
-	return from.Headers != "" || !g.Allows(key, message.VerifiedToken{}) && g.userCouldSubscribe(key)
+	if from.Headers != "" {
+		return true
+	}
+	return !g.Allows(key, message.VerifiedToken{}) && g.userCouldSubscribe(key)
 }
 
 // User returns the connection credential of a request that concerns a user, and no key. That is a
@@ -138,11 +141,13 @@ func (g *Guard) connectHookDecides(key string, from hooks.Caller) bool {
 // The hook gets the cookies of r, so the caller must have checked the origin of the request.
 func (h *HTTP) User(r *http.Request) (pass message.VerifiedToken, err error) {
 	ctx, q := r.Context(), h.question(r, web.ClientToken(r))
+	// As for a connection, a node without keys for JWTs leaves the decision to the hook.
+	ignoresTokens := !h.Guard.JWT.Enabled() && !h.Guard.Access().ChecksTokens
+	isLeftToHook := q.Token == "" || ignoresTokens
 	switch {
 	case h.Guard.IsConnectionToken(q.Token):
 		pass, err = h.Guard.identify(ctx, q.Token)
-	// As for a connection, a node without keys for JWTs leaves the decision to the hook.
-	case h.Guard.Hooks.Has(hooks.Connect) && (q.Token == "" || !h.Guard.JWT.Enabled() && !h.Guard.Access().ChecksTokens):
+	case isLeftToHook && h.Guard.Hooks.Has(hooks.Connect):
 		q.From.Headers = h.Guard.Hooks.Forwarded(r)
 		var connection *auth.Connection
 		connection, err = h.Guard.askConnect(ctx, q.From)
@@ -153,6 +158,7 @@ func (h *HTTP) User(r *http.Request) (pass message.VerifiedToken, err error) {
 	if err != nil || pass.User() == "" {
 		return pass, err
 	}
+
 	if err := h.Users.CatchUp(ctx); err != nil {
 		return pass, err
 	}

@@ -92,6 +92,7 @@ func (sv *Service) complete(s gateway.Session, sub *Subscription, result *Subscr
 		// The sub_refresh hook decides when the token expires; see Guard.AuthorizeSecret.
 		sub.endsAt, sub.expires = sub.expires, time.Time{}
 	}
+
 	switch {
 	case j.Why != 0:
 		return joinError(j)
@@ -108,6 +109,7 @@ func (sv *Service) complete(s gateway.Session, sub *Subscription, result *Subscr
 		s.Unsubscribe(j.Key, gateway.Live)
 		return ErrGap
 	}
+
 	result.RefreshAt, result.Data, result.IsUnstored = refreshTime(sub.expires), sub.options.Data, policy.IsUnstored()
 	result.WasRecovering, result.HasRecovered = recovery.IsWanted, recovery.IsWanted && isComplete
 	result.Position, result.IsLiveOnly = sv.startPositionOf(j, result.HasRecovered), sub.isLiveOnly

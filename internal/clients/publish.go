@@ -22,6 +22,7 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 	if do.Later {
 		return ErrPending
 	}
+
 	if err := sv.checkKey(s, key); err != nil {
 		return err
 	}
@@ -35,6 +36,7 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 	case limits.MaxMessageBytes > 0 && len(payload) > limits.MaxMessageBytes:
 		return ErrTooLarge
 	}
+
 	push := message.Push{Key: key, Payload: payload, Meta: senderMeta(s, key)}
 	if size := push.Meta.Size(); size > message.MaxMetaBytes {
 		// A client with such a token may still connect and subscribe, because that stores nothing.
@@ -42,11 +44,13 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 		return Explained{ErrSenderTooLarge, fmt.Errorf(text, size, message.MaxMetaBytes)}
 	}
 	sv.guard.Access().Namespaces.SetLifetime(&push, namespace.DefaultLifetime)
+
 	// The quota is checked last, because its error is temporary and would make the client retry a
 	// publish that can never succeed.
 	if err := sv.chargeQuota(s, s.User(), &push); err != nil {
 		return err
 	}
+
 	push.Payload = bytes.Clone(push.Payload)
 	if err == authority.ErrAsk {
 		sv.queuePublish(s, heldPublish{claim, push, answer, s.Defer(len(push.Key) + push.Size())})

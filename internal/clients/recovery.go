@@ -59,7 +59,8 @@ func (sv *Service) limitToPresent(j *gateway.Join, sub *Subscription) {
 // messages to receive and has not resumed from a nonzero position. With missed messages, a higher
 // position would make the client skip them if the connection broke before they arrived.
 func (sv *Service) startPositionOf(j *gateway.Join, hasRecovered bool) int64 {
-	if len(j.Missed) > 0 || j.More || hasRecovered && j.From != 0 {
+	hasResumed := hasRecovered && j.From != 0
+	if len(j.Missed) > 0 || j.More || hasResumed {
 		return j.From
 	}
 	return max(j.From, sv.earliestPosition())

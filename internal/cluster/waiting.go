@@ -62,9 +62,12 @@ func (w *waitingPushes) add(p *ownerBatch) bool {
 	bytes := waitingBytes(p.pushes)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.stopped || w.bytes > 0 && w.bytes+bytes > maxWaitingBytes {
+
+	isFull := w.bytes > 0 && w.bytes+bytes > maxWaitingBytes
+	if w.stopped || isFull {
 		return false
 	}
+
 	if w.keys == nil {
 		w.keys = map[string]int{}
 	}
@@ -170,18 +173,23 @@ func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch, isStopping bool) []*
 	// An owner that returns during this pass must not get a later push before an earlier one.
 	unreachable := map[string]bool{}
 	var posted channel.SinkSet
+
 	queue = slices.DeleteFunc(splitAgain(v, queue), func(p *ownerBatch) bool {
 		if !v.reaches(p.owner) {
 			unreachable[p.owner] = true
 		}
+
 		err := k.refusalError()
-		if err == nil && (isStopping || p.hasLeft() || unreachable[p.owner] && now.Sub(p.started) >= k.topology.maxPushWait) {
+		hasTimedOut := unreachable[p.owner] && now.Sub(p.started) >= k.topology.maxPushWait
+		mustFail := isStopping || p.hasLeft() || hasTimedOut
+		if err == nil && mustFail {
 			err = p.unreachableError()
 		}
 		if err == nil && unreachable[p.owner] {
 			p.noteWait()
 			return false
 		}
+
 		posted |= k.release(p, err)
 		if !isStopping && k.IsFull() {
 			k.Flush(posted)

@@ -130,10 +130,12 @@ func (a *admission) state(from fair.Address) (full bool, retry time.Duration) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 
+	if a.limit <= 0 || a.capped < a.limit {
+		return false, 0
+	}
 	extra := a.reserve()
 	mayUseReserve := a.byAddress[from] < extra && a.capped < a.limit+extra
-	full = a.limit > 0 && a.capped >= a.limit && !mayUseReserve
-	if !full {
+	if mayUseReserve {
 		return false, 0
 	}
 

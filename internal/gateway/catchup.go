@@ -19,7 +19,7 @@ type catchUps struct {
 	waiting fair.Queue[id] // connections that wait for memory; see catchup_memory.go
 	// waitingSince is the time at which a catch-up was last added to an empty queue.
 	waitingSince time.Time
-	// lastShortage is when isStalled last found the kernel's memory short.
+	// lastShortage is when ContinueWaiting last found the kernel's memory short.
 	lastShortage time.Time
 }
 

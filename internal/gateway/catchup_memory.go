@@ -95,6 +95,10 @@ func (cu *catchUps) waitForMemory(l *loop, c *conn, r *catchUp) {
 // duration maxMemoryWait, ContinueWaiting closes connections to free memory. It reports whether
 // there is more to do in the next turn.
 func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
+	if l.g.sockets.IsShort() {
+		cu.lastShortage = time.Now()
+	}
+
 	continued := 0
 	for ; continued < budget; continued++ {
 		id, ok := cu.nextWaiting(l)
@@ -133,13 +137,10 @@ func (cu *catchUps) neededByFirst(l *loop) int {
 	return pageReserve
 }
 
-// isStalled reports whether catch-ups have waited on this loop for the duration maxMemoryWait,
-// while no waiting catch-up of any loop has obtained memory. All loops count, because a loop that
-// frees memory gives it to its own catch-ups before the other loops notice.
+// isStalled reports whether catch-ups have waited on this loop for maxMemoryWait or
+// maxShortageWait, while no waiting catch-up of any loop has obtained memory. All loops count,
+// because a loop that frees memory gives it to its own catch-ups before the other loops notice.
 func (cu *catchUps) isStalled(l *loop) bool {
-	if l.g.sockets.IsShort() {
-		cu.lastShortage = time.Now()
-	}
 	// When a shortage ends, the clients still need time to receive the pages that it has held back.
 	wait := maxMemoryWait
 	if time.Since(cu.lastShortage) < maxMemoryWait {

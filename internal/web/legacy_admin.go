@@ -119,6 +119,7 @@ func (l *legacyAPI) pushMany(w http.ResponseWriter, r *http.Request) (legacyData
 	if err != nil {
 		return nil, err
 	}
+
 	push := message.Push{Payload: payload, Text: true, IdemKey: idempotencyKey}
 	// The pushes of all keys at once would take too much memory. The first pass only checks the
 	// lifetimes, so that a refused request pushes nothing.
@@ -127,6 +128,7 @@ func (l *legacyAPI) pushMany(w http.ResponseWriter, r *http.Request) (legacyData
 			return nil, err
 		}
 	}
+
 	var failed []byte
 	for chunk := range keys.chunks() {
 		pushes := copyPushForKeys(chunk, push)

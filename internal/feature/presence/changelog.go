@@ -38,7 +38,8 @@ func (cl *changeLog) add(c change) {
 	defer cl.mu.Unlock()
 	cl.changes = append(cl.changes, c)
 	cl.end.Next++
-	for cl.bytes += c.size(); cl.bytes > maxLogBytes; {
+	cl.bytes += c.size()
+	for cl.bytes > maxLogBytes {
 		cl.removeOldest()
 	}
 	cl.wakeReaders()

@@ -307,8 +307,8 @@ func (Protocol) Due(s gateway.Session, do *gateway.Step) {
 // Bye tells a TCP client how long to wait before it reconnects. Only clients that subscribed with a
 // message ID to resume from get this notice. WebSocket clients get the time in the close frame.
 func (Protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, retry time.Duration) []byte {
-	hasRetryTime := retry != 0 || reason == gateway.Draining
-	if !hasRetryTime || s.IsWebSocket() || s.Period()&resumedFlag == 0 {
+	needsNotice := retry != 0 || reason == gateway.Draining
+	if !needsNotice || s.IsWebSocket() || s.Period()&resumedFlag == 0 {
 		return dst
 	}
 	return wire.AppendRetry(dst, retry)

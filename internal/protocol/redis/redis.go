@@ -105,6 +105,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		p.resetDeadline(s, c)
 		return n
 	}
+
 	sc := scratchOf(do)
 	args, n := p.parseRequest(s, sc, in, do)
 	if len(args) == 0 {
@@ -112,10 +113,16 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	}
 	defer clear(args)
 	sc.session = s
-	if command.IsPush(args[0]) && !s.HasInboxSpace() || !command.IsPush(args[0]) && s.IsBusy() {
-		do.Later = true
+
+	if command.IsPush(args[0]) {
+		do.Later = !s.HasInboxSpace()
+	} else {
+		do.Later = s.IsBusy()
+	}
+	if do.Later {
 		return 0
 	}
+
 	if pipeline := p.server.NewPipeline(c.Session, &sc.session, args, n); pipeline != nil {
 		fillPipeline(pipeline, in[n:], requestLimits(s), s.Kind() == gateway.Admin)
 		if pipeline.MustRun() {
@@ -123,6 +130,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 			return 0
 		}
 	}
+
 	from := len(do.Reply)
 	do.Reply = p.server.Command(c.Session, args, do.Reply, &sc.step)
 	if sc.step.Mute {
@@ -130,6 +138,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	}
 	p.applyStep(s, c, sc, do)
 	p.resetDeadline(s, c)
+
 	if sc.step.Kind == command.Check {
 		return 0
 	}

@@ -47,10 +47,12 @@ func xadd(c *call) {
 		c.error(problem)
 		return
 	}
+
 	// The options MAXLEN and MINID delete messages, so they need the admin right.
 	if a.given && !c.checkRight(adminRight) {
 		return
 	}
+
 	payload, form := encodePayload(fields)
 	p := message.Push{
 		Key: string(c.args[1]), Payload: payload, Form: form, IDs: a.ids, Trim: a.pushTrim(), IdemKey: a.idempotencyKey(fields),
@@ -61,6 +63,7 @@ func xadd(c *call) {
 		c.error("ERR The namespace of this key stores no messages, so XADD needs * as the ID, or the option EXPIRE")
 		return
 	}
+
 	if a.noMkStream {
 		c.addIfExists(p)
 		return
