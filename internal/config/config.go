@@ -137,7 +137,7 @@ type Config struct {
 	// Store.
 	Data            string   `group:"store" default:"./gopush-data" help:"Directory of the embedded store. It is created if it does not exist. With Redis, a single node keeps its last checkpoint here."`
 	Store           string   `group:"store" default:"pebble" oneof:"pebble,memory,redis,postgres" help:"Where messages are stored: pebble (on disk, survives a crash), memory (lost at exit), or redis or postgres (shared by the nodes of a cluster)."`
-	CacheBytes      Bytes    `group:"store" default:"16MiB" min:"1" max:"1TiB" help:"Size of the embedded store's read cache. The store uses another 16 MiB for writes."`
+	CacheBytes      Bytes    `group:"store" default:"16MiB" min:"1" max:"1TiB" help:"Size of the embedded store's read cache. The store uses up to 16 MiB more for writes."`
 	MinFreeBytes    Bytes    `group:"store" default:"256MiB" min:"0" max:"1PiB" help:"The embedded store refuses new messages when less than this much disk space is free. 0 disables the check."`
 	RecordsKeep     Duration `group:"store" default:"7d" min:"0s" max:"3650d" help:"How long the node keeps records of closed connections, which gopush why uses. 0 disables the records."`
 	RecordsMaxBytes Bytes    `group:"store" default:"1GiB" min:"16MiB" max:"1PiB" help:"Maximum disk space for the connection records in the data directory. The oldest records are removed first."`

@@ -44,7 +44,7 @@ func availableMemory() int64 {
 	if available <= 0 {
 		available = assumedMemory
 	}
-	return min(available, debug.SetMemoryLimit(-1))
+	return min(available, operatorMemoryLimit())
 }
 
 // minMemoryBudget is the lower bound of the default memory budget.
@@ -61,6 +61,12 @@ const (
 // embeddedStoreMemory is what a busy node with the embedded store needs without any connections.
 // Most of that is the store's cache and write buffers, and as much garbage.
 const embeddedStoreMemory = 96 << 20
+
+// storeWriteBuffer returns the bytes of each write buffer of the embedded store. A busy store needs
+// about four times as much, so the buffers are smaller on machines with less than 512 MiB.
+func storeWriteBuffer(total int64) int {
+	return int(min(max(cmp.Or(total, assumedMemory)/64, 2<<20), 8<<20))
+}
 
 // affordableConnections returns how many idle connections fit into half of the available memory.
 // Their buffers may need the other half; see memoryDivisor. On a small machine, the embedded store
@@ -152,18 +158,22 @@ func (b *burstDetector) observe(churn, open int64) bool {
 	return true
 }
 
-// watchMemory returns memory to the operating system after bursts, until ctx ends. It also logs
-// when the connection limit is reached.
+// watchMemory returns memory to the operating system after bursts, until ctx ends. It also keeps
+// the runtime's memory limit up to date, and logs when the connection limit is reached.
 func (p Program) watchMemory(ctx context.Context, g *gateway.Gateway, s *settings, log *slog.Logger) {
 	var bursts burstDetector
 	last := connectionChurn(g)
 	connections := newConnectionLimitWatch(g, s, log)
 	for range sleep.Ticks(ctx, memoryCheckInterval) {
 		connections.check()
+		if !p.FreesMemory {
+			continue
+		}
+		limitRuntimeMemory(machineMemory(), g.Connections()) // A running container can be resized.
 
 		now := connectionChurn(g)
 		hasEnded := bursts.observe(now-last, int64(g.Connections()))
-		if hasEnded && p.FreesMemory {
+		if hasEnded {
 			// Collect garbage twice (FreeOSMemory collects, too), because only the second
 			// collection empties a sync.Pool.
 			runtime.GC()

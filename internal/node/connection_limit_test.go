@@ -9,6 +9,7 @@ import (
 
 // This test is not parallel, because it changes the memory limit of the process.
 func TestDefaultConnectionLimitFitsTheMemory(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "60MiB") // The runtime reads the variable only at its start.
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(60 << 20))
 	possible := possibleConnections(0)
 	for _, c := range []struct {

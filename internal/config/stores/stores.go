@@ -21,10 +21,11 @@ import (
 
 // Env holds what a store needs besides the settings.
 type Env struct {
-	Now       func() time.Time // nil means time.Now
-	Disk      vfs.FS           // for the embedded store; nil means the local disk
-	MaxMemory int64            // for the memory store, in bytes
-	Log       *slog.Logger
+	Now         func() time.Time // nil means time.Now
+	Disk        vfs.FS           // for the embedded store; nil means the local disk
+	WriteBuffer int              // for the embedded store, in bytes; 0 means its default
+	MaxMemory   int64            // for the memory store, in bytes
+	Log         *slog.Logger
 }
 
 // Driver describes how to open the configured store.
@@ -140,7 +141,7 @@ func openPebble(cfg *config.Config, env Env) (store.Backend, error) {
 	return pebble.Open(pebble.Config{
 		Dir: cfg.Data, MaxStoredPerKey: cfg.MaxStoredPerKey, MaxGroupsPerKey: cfg.MaxDevicesPerKey,
 		IdempotencyWindow: time.Duration(cfg.IdempotencyWindow), MinFreeBytes: int64(cfg.MinFreeBytes), CacheBytes: int64(cfg.CacheBytes),
-		FS: env.Disk, Now: env.Now, Log: env.Log,
+		MemTableBytes: env.WriteBuffer, FS: env.Disk, Now: env.Now, Log: env.Log,
 	})
 }
 
