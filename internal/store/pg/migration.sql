@@ -6,10 +6,8 @@ DECLARE
     node_roles text;
     created record;
 BEGIN
-    -- One migration runs at a time. A migration that waits for a table makes all other users of the
-    -- table wait, too, so it gives up soon.
+    -- One migration runs at a time.
     PERFORM pg_advisory_xact_lock(hashtextextended('gopush migration {schema}', 0));
-    PERFORM set_config('lock_timeout', '200ms', true);
 
     -- IF NOT EXISTS would need the right to create schemas even if the schema exists.
     IF NOT EXISTS (SELECT FROM pg_namespace WHERE nspname = '{schema}') THEN
@@ -17,6 +15,10 @@ BEGIN
     END IF;
     IF NOT EXISTS (SELECT FROM pg_tables WHERE schemaname = '{schema}' AND tablename = 'formats') THEN
         CREATE TABLE gopush.formats (part text PRIMARY KEY, format integer NOT NULL);
+    ELSE
+        -- A migration that waits for a table makes all other users of the table wait, too, so it
+        -- gives up soon.
+        PERFORM set_config('lock_timeout', '200ms', true);
     END IF;
     old_format := coalesce((SELECT format FROM gopush.formats WHERE part = '{part}'), 0);
     IF (old_format, {installed revision}) >= ({format}, {revision}) THEN
