@@ -103,7 +103,7 @@ func subscribeWith(dialer net.Dialer, addr, key string, messageID int64) (*subsc
 		return nil, err
 	}
 	c.SetDeadline(time.Now().Add(timeout))
-	args := []string{"sub", key, "60", "", "1"}
+	args := []string{"sub", key, "3600", "", "1"} // The client sends no heartbeats.
 	if messageID >= 0 {
 		args = append(args, fmt.Sprint(messageID))
 	}

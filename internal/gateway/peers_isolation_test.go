@@ -26,7 +26,7 @@ const (
 // subscribeCommand returns the command that subscribes to key with the given token, and resumes
 // after messageID.
 func subscribeCommand(key, token string, messageID int) string {
-	args := []string{"sub", key, "60", token, "1", fmt.Sprint(messageID)}
+	args := []string{"sub", key, "3600", token, "1", fmt.Sprint(messageID)}
 	text := fmt.Sprintf("*%d\r\n", len(args))
 	for _, a := range args {
 		text += fmt.Sprintf("$%d\r\n%s\r\n", len(a), a)

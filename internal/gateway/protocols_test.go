@@ -91,7 +91,7 @@ func (ln *Listener) ServePushes(pushers Pushers) {
 // subscribeTo subscribes c to key with the subscriber protocol. If the argument "after" is not
 // negative, c resumes after that message ID.
 func (l *loop) subscribeTo(c *conn, key string, after int64) {
-	words := []string{"sub", key, "60", "", "1"}
+	words := []string{"sub", key, "3600", "", "1"}
 	if after >= 0 {
 		words = append(words, fmt.Sprint(after))
 	}

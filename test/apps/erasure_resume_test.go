@@ -98,7 +98,7 @@ func TestErasureFinishesAfterACrashAtTheShare(t *testing.T) {
 
 func (a *personalApp) openStore() store.Items {
 	a.T.Helper()
-	s, err := redisstore.Open(redisstore.Config{Addresses: []string{a.redis}})
+	s, err := redisstore.Open(redisstore.Config{Addresses: []string{a.redis}, MaxPause: time.Minute})
 	if err != nil {
 		a.T.Fatal(err)
 	}

@@ -85,7 +85,7 @@ func TestWaitingCampaignSurvivesAChangeOfVersion(t *testing.T) {
 	testenv.Slow(t)
 	services := testkit.StartPhoneServices(t)
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1, Flags: slices.Concat(userNodeFlags(), services.Flags())})
-	items, err := redis.Open(redis.Config{Addresses: []string{c.Store.Addr}})
+	items, err := redis.Open(redis.Config{Addresses: []string{c.Store.Addr}, MaxPause: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

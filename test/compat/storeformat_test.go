@@ -61,7 +61,7 @@ func moveThroughBackup(n *testkit.Node, binary string) string {
 func TestSecondReleaseReadsMessagesWithSendersInRedis(t *testing.T) {
 	t.Parallel()
 	released, addr := server.SecondRelease(t), server.StartRedis(t).Addr
-	s, err := redis.Open(redis.Config{Addresses: []string{addr}})
+	s, err := redis.Open(redis.Config{Addresses: []string{addr}, MaxPause: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func openStore(t *testing.T, kind string, now func() time.Time, via func(addr st
 	case "pebble":
 		s, err = pebble.Open(pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: now})
 	case "redis":
-		s, err = redis.Open(redis.Config{Addresses: []string{via(server.StartRedis(t).Addr)}, Now: now})
+		s, err = redis.Open(redis.Config{Addresses: []string{via(server.StartRedis(t).Addr)}, Now: now, MaxPause: time.Minute})
 	case "postgres":
 		db := server.SharedPostgres(t)
 		s, err = postgres.Open(postgres.Config{DB: pg.Config{URL: db.Via(via(db.Address())).URL(), Schema: pg.Schema(db.Schema), MaxConnections: 4}, Now: now})

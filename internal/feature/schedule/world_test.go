@@ -68,7 +68,7 @@ func newWorld(t *testing.T, kind string) *world {
 			w.store = must(pebble.Open(target))
 		}
 	case "redis":
-		cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}, Prefix: "gopush:"}
+		cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}, Prefix: "gopush:", MaxPause: time.Minute}
 		w.store, w.move = must(redis.Open(cfg)), func() { w.store.Close(); copyFrom(redis.OpenSource(cfg)) }
 	case "postgres":
 		db := server.SharedPostgres(t)

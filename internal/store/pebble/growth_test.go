@@ -187,14 +187,25 @@ func TestCompactionsRunConcurrently(t *testing.T) {
 	defer close(disk.end)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
+	var appends atomic.Int64
 	go func() {
 		var err error
 		for id := int64(4); err == nil && ctx.Err() == nil; id += 4 {
 			m := message.Message{Key: "k", ID: id, Prev: id - 4, Expires: message.Never, Payload: make([]byte, 8<<10)}
 			err = s.Append(ctx, []store.Entry{{Message: m}})[0]
+			appends.Add(1)
 		}
 	}()
-	testkit.Eventually(t, "a second compaction has begun", func() bool { return disk.compactionTables.Load() > 1 })
+
+	// The timeout applies to each append, because a busy machine needs long for all of them.
+	hasSecond := func() bool { return disk.compactionTables.Load() > 1 }
+	for !hasSecond() {
+		before := appends.Load()
+		testkit.Eventually(t, "the appends continue until a second compaction begins", func() bool {
+			return hasSecond() || appends.Load() > before
+		})
+	}
 }
 
 // DeleteKeys deletes keys with all their messages and groups, and does not count keys that do not

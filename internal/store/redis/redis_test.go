@@ -53,6 +53,7 @@ func opener(cfg redis.Config) storetest.Open {
 		t.Helper()
 		cfg := cfg
 		cfg.MaxStoredPerKey, cfg.Now, cfg.Prefix = test.MaxStoredPerKey, test.Now, test.Dir+":"
+		cfg.MaxPause = time.Minute // A busy machine must not count as an outage.
 		s, err := redis.Open(cfg)
 		if err != nil {
 			t.Fatalf("Open: %v", err)
