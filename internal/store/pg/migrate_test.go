@@ -30,19 +30,28 @@ func TestNodesMigrateAtOnce(t *testing.T) {
 }
 
 // On a busy server, even new tables must wait for locks, because the catalog has to grow.
-func TestOnlyMigrationsOfAUsedSchemaGiveUpOnLocks(t *testing.T) {
+func TestOnlyMigrationsOfAnInstalledPartGiveUpOnLocks(t *testing.T) {
 	t.Parallel()
 	d := server.SharedPostgres(t)
 	db := open(t, d.URL(), d.Schema)
 	const record = "DROP TABLE IF EXISTS gopush.seen; CREATE TABLE gopush.seen AS SELECT current_setting('lock_timeout');"
 
-	for i, want := range []string{"0", "200ms"} {
-		must(t, db.Migrate(t.Context(), pg.Part{Name: "seen", Format: i + 1, SQL: record}))
+	for _, c := range []struct {
+		part   string
+		format int
+		want   string
+	}{
+		{"first", 1, "0"},
+		{"first", 2, "200ms"},
+		{"second", 1, "0"},
+		{"second", 2, "200ms"},
+	} {
+		must(t, db.Migrate(t.Context(), pg.Part{Name: c.part, Format: c.format, SQL: record}))
 
 		var got string
 		must(t, db.Read(t.Context(), pg.Into(&got), "SELECT * FROM gopush.seen"))
-		if got != want {
-			t.Errorf("migration %d ran with lock_timeout = %s, want %s", i+1, got, want)
+		if got != c.want {
+			t.Errorf("format %d of the %s part ran with lock_timeout = %s, want %s", c.format, c.part, got, c.want)
 		}
 	}
 }

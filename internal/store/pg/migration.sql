@@ -15,15 +15,18 @@ BEGIN
     END IF;
     IF NOT EXISTS (SELECT FROM pg_tables WHERE schemaname = '{schema}' AND tablename = 'formats') THEN
         CREATE TABLE gopush.formats (part text PRIMARY KEY, format integer NOT NULL);
-    ELSE
-        -- A migration that waits for a table makes all other users of the table wait, too, so it
-        -- gives up soon.
-        PERFORM set_config('lock_timeout', '200ms', true);
     END IF;
     old_format := coalesce((SELECT format FROM gopush.formats WHERE part = '{part}'), 0);
     IF (old_format, {installed revision}) >= ({format}, {revision}) THEN
         RETURN;
     END IF;
+
+    -- A migration that waits for a table makes all other users of the table wait, too, so it gives
+    -- up soon. The tables of a new part have no users yet.
+    IF old_format > 0 THEN
+        PERFORM set_config('lock_timeout', '200ms', true);
+    END IF;
+
     old_functions := ARRAY(SELECT oid FROM pg_proc WHERE pronamespace = '"{schema}"'::regnamespace);
     old_relations := ARRAY(SELECT oid FROM pg_class WHERE relnamespace = '"{schema}"'::regnamespace);
 
