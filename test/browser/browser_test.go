@@ -106,8 +106,21 @@ func chromiumCommand(t *testing.T) launcher {
 		if err != nil {
 			return nil, nil, err
 		}
-		return []string{driver, "--port=" + port}, jsonObject{"goog:chromeOptions": jsonObject{"binary": program, "args": flags}}, nil
+		argv := withUsualPriority(driver, "--port="+port)
+		return argv, jsonObject{"goog:chromeOptions": jsonObject{"binary": program, "args": flags}}, nil
 	}
+}
+
+// withUsualPriority returns a command line that runs argv without the right to raise its priority.
+// As root, Chromium gives its threads the nice value -8, and starves the servers of other tests.
+func withUsualPriority(argv ...string) []string {
+	const bounding, inherited = "--bounding-set=-sys_nice", "--inh-caps=-sys_nice"
+
+	err := exec.Command("setpriv", bounding, inherited, "true").Run()
+	if err != nil {
+		return argv // Only root on Linux can give up the right.
+	}
+	return append([]string{"setpriv", bounding, inherited}, argv...)
 }
 
 func firefoxCommand(t *testing.T) launcher {
