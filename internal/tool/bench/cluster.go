@@ -14,6 +14,7 @@ import (
 
 	"gopush/internal/base/parallel"
 	"gopush/internal/cluster/ring"
+	"gopush/internal/tool/freeport"
 )
 
 // cluster is a subject of several gopush nodes that share one in-memory redis-server. Each run
@@ -108,14 +109,12 @@ func clusterStore(ctx context.Context, opts serverOptions) (*process, error) {
 // startNodes starts all nodes concurrently, because each waits for the others. It returns the nodes
 // that started, in order.
 func (c *cluster) startNodes(ctx context.Context, dir, store string, opts serverOptions) ([]*process, error) {
-	admins := make([]string, c.nodes)
-	for i := range admins {
-		port, err := freePort()
-		if err != nil {
-			return nil, err
-		}
-		admins[i] = loopback(port)
+	admins, release, err := freeport.Reserve(c.nodes)
+	if err != nil {
+		return nil, err
 	}
+	defer release()
+
 	all, errs := make([]*process, c.nodes), make([]error, c.nodes)
 	parallel.Each(c.nodes, c.nodes, func(i int) error {
 		all[i], errs[i] = start(ctx, "ops", c.binary, c.args(i, admins, dir, store, opts)...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"gopush/internal/tool/freeport"
 	"gopush/internal/tool/localpg"
 )
 
@@ -30,6 +31,12 @@ const baselineTables = `
 
 // startDatabase starts a PostgreSQL server in a temporary directory.
 func startDatabase(ctx context.Context) (*database, *process, error) {
+	addrs, release, err := freeport.Reserve(1)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
+
 	programs, err := localpg.FindPrograms()
 	if err != nil {
 		return nil, nil, err
@@ -38,7 +45,7 @@ func startDatabase(ctx context.Context) (*database, *process, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	p, err := launchPostgres(ctx, dir)
+	p, err := launchPostgres(ctx, dir, addrs[0])
 	if err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("start PostgreSQL: %w", err), dir.Remove())
 	}
@@ -58,7 +65,7 @@ func startDatabase(ctx context.Context) (*database, *process, error) {
 // launchPostgres creates a database in dir and runs its server. Commits are durable, and the memory
 // and the WAL have the sizes that a small production server would have. Stopping the process also
 // removes dir.
-func launchPostgres(ctx context.Context, dir *localpg.Dir) (*process, error) {
+func launchPostgres(ctx context.Context, dir *localpg.Dir, addr string) (*process, error) {
 	if err := dir.Init(ctx); err != nil {
 		return nil, err
 	}
@@ -68,22 +75,18 @@ func launchPostgres(ctx context.Context, dir *localpg.Dir) (*process, error) {
 	if err != nil {
 		return nil, err
 	}
-	port, err := freePort()
-	if err != nil {
-		return nil, err
-	}
 	log, err := os.Create(filepath.Join(dir.Path, "log"))
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
-	cmd := dir.Server(loopback(port))
+	cmd := dir.Server(addr)
 	cmd.Stdout, cmd.Stderr = log, log
 	exited, stop, err := launch(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
-	target := Target{Public: loopback(port), PID: cmd.Process.Pid, forks: true}
+	target := Target{Public: addr, PID: cmd.Process.Pid, forks: true}
 	return &process{Target: target, exited: exited, stop: func() {
 		dir.Remove()
 		stop()

@@ -39,7 +39,7 @@ type chunk struct {
 
 // startDelayProxy listens on a free loopback port and forwards to server until stop is called.
 func startDelayProxy(server string, delay time.Duration) (*delayProxy, error) {
-	listener, err := net.Listen("tcp", loopback(0))
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("start the proxy that delays: %w", err)
 	}

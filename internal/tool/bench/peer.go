@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -12,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"gopush/internal/tool/freeport"
 )
 
 // peer is a third-party server that gopush is compared with. The files peer_NAME.go define the
@@ -63,12 +64,16 @@ func (p *peer) start(ctx context.Context, opts serverOptions) (*process, error) 
 // startIn starts p with all its files in dir, and returns when it accepts connections. template is
 // the configuration before PORT and DIR are replaced.
 func (p *peer) startIn(ctx context.Context, dir, program, template string) (*process, error) {
-	port, err := freePort()
+	addrs, release, err := freeport.Reserve(1)
 	if err != nil {
 		return nil, err
 	}
+	defer release()
+	addr := addrs[0]
+	_, port, _ := net.SplitHostPort(addr)
+
 	file, log := filepath.Join(dir, "config"), filepath.Join(dir, "log")
-	text := strings.NewReplacer("PORT", strconv.Itoa(port), "DIR", dir).Replace(template)
+	text := strings.NewReplacer("PORT", port, "DIR", dir).Replace(template)
 	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 		return nil, err
 	}
@@ -83,7 +88,7 @@ func (p *peer) startIn(ctx context.Context, dir, program, template string) (*pro
 	if err != nil {
 		return nil, err
 	}
-	target := Target{Public: loopback(port), Admin: loopback(port), PID: cmd.Process.Pid}
+	target := Target{Public: addr, Admin: addr, PID: cmd.Process.Pid}
 	if err := waitUntilReady(exited, func() bool { return p.ready(&target) }); err != nil {
 		stop()
 		text, _ := os.ReadFile(log)
@@ -122,21 +127,6 @@ func findProgram(name string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("%s is not installed: \"make peers-deps\" installs all that can be measured", name)
-}
-
-func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
-
-// freePort returns an unused port below the ephemeral range. An outgoing connection could take an
-// ephemeral port before the server binds it.
-func freePort() (int, error) {
-	const lowest, ports, tries = 10_000, 20_000, 100
-	for range tries {
-		port := lowest + rand.IntN(ports)
-		if l, err := net.Listen("tcp", loopback(port)); err == nil {
-			return port, l.Close()
-		}
-	}
-	return 0, errors.New("found no free port")
 }
 
 // waitUntilReady waits until a process is ready.

@@ -45,7 +45,7 @@ func startPushService(browsers int) (*pushService, error) {
 	var listener net.Listener
 	err = writeCertificate(s.dir)
 	if err == nil {
-		listener, err = net.Listen("tcp", loopback(0))
+		listener, err = net.Listen("tcp", "127.0.0.1:0")
 	}
 	if err != nil {
 		s.close()

@@ -44,7 +44,7 @@ func TestCountInRedisFindsEachLostAndDuplicatedMessage(t *testing.T) {
 // connectThroughProxy returns a proxy and both ends of a connection through it.
 func connectThroughProxy(t *testing.T, delay time.Duration) (p *delayProxy, client, server net.Conn) {
 	t.Helper()
-	listener, err := net.Listen("tcp", loopback(0))
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+
+	"gopush/internal/tool/freeport"
 )
 
 // clusterNodes is how many nodes RunCluster starts.
@@ -13,8 +15,14 @@ const clusterNodes = 3
 // restarts it. Its results have the same meaning as those of Run.
 func RunCluster(ctx context.Context, cfg Config) (report ClusterReport, err error) {
 	err = withRun(ctx, cfg, "gopush-cluster-demo-", func(ctx context.Context, common *run) (err error) {
+		addrs, release, err := freeport.Reserve(1 + clusterNodes)
+		if err != nil {
+			return err
+		}
+		defer release()
+
 		c := &clusterRun{run: common}
-		if c.processes, err = startCluster(ctx, cfg, c.dir); err != nil {
+		if c.processes, err = startCluster(ctx, cfg, c.dir, addrs); err != nil {
 			return err
 		}
 		defer c.processes.close()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -29,18 +28,14 @@ type clusterProcesses struct {
 	nodes       []*node
 }
 
-// startCluster starts the store and the nodes on free local ports, and waits until the nodes
-// listen.
-func startCluster(ctx context.Context, cfg Config, dir string) (*clusterProcesses, error) {
-	ports, err := freePorts(1 + clusterNodes)
-	if err != nil {
-		return nil, err
-	}
+// startCluster starts the store and the nodes, and waits until the nodes listen. The first address
+// is that of the store, and the others are the nodes' admin addresses.
+func startCluster(ctx context.Context, cfg Config, dir string, addrs []string) (*clusterProcesses, error) {
 	p := &clusterProcesses{}
-	if err := p.startStore(ctx, ports[0], dir); err != nil {
+	if err := p.startStore(ctx, addrs[0], dir); err != nil {
 		return nil, err
 	}
-	admins := ports[1:]
+	admins := addrs[1:]
 	for i := range clusterNodes {
 		n := newNode(cfg.Command, "redis", filepath.Join(dir, nodeName(i)), len(cfg.Text.Lines),
 			// Hide the warnings about broken links, which are expected in this demo.
@@ -129,23 +124,4 @@ func (p *clusterProcesses) close() error {
 		<-p.storeExited
 	}
 	return nil
-}
-
-// freePorts returns the given number of unused loopback addresses. If another program takes one of
-// the ports first, starting the demo fails with an error. The ports are below the ephemeral range,
-// so outgoing connections do not take them.
-func freePorts(count int) (addrs []string, err error) {
-	const lowest, ports, tries = 10_000, 20_000, 1000
-	for range tries {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", lowest+rand.IntN(ports)))
-		if err != nil {
-			continue
-		}
-		defer l.Close() // Keep all listeners open until the end, so that no port is chosen twice.
-		addrs = append(addrs, l.Addr().String())
-		if len(addrs) == count {
-			return addrs, nil
-		}
-	}
-	return nil, errors.New("found no free ports on 127.0.0.1")
 }

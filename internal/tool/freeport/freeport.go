@@ -1,0 +1,64 @@
+// Package freeport chooses ports for child processes whose addresses must be known before they
+// start.
+package freeport
+
+import (
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+)
+
+// The ports lie below the ephemeral range, so that outgoing connections do not take them.
+const firstPort, portCount = 10_000, 20_000
+
+// Reserve returns count unused TCP addresses on 127.0.0.1. Until the caller calls release, no other
+// call returns them, not even in another process. An unrelated program can still take them.
+func Reserve(count int) (addrs []string, release func(), err error) {
+	var locks []io.Closer
+	release = func() {
+		for _, lock := range locks {
+			lock.Close()
+		}
+	}
+
+	for range count {
+		addr, lock, err := lockAny()
+		if err != nil {
+			release()
+			return nil, nil, fmt.Errorf("find a free port: %w", err)
+		}
+		addrs = append(addrs, addr)
+		locks = append(locks, lock)
+	}
+	return addrs, release, nil
+}
+
+// lockAny tries random ports until it has locked one.
+func lockAny() (addr string, lock io.Closer, err error) {
+	for range 100 {
+		addr = fmt.Sprintf("127.0.0.1:%d", firstPort+rand.N(portCount))
+		lock, err = lockIfUnused(addr)
+		if err == nil {
+			return addr, lock, nil
+		}
+	}
+	return "", nil, err
+}
+
+// lockIfUnused locks a TCP address. The lock is a UDP socket with the same port number, which does
+// not keep the server from listening.
+func lockIfUnused(addr string) (io.Closer, error) {
+	lock, err := net.ListenPacket("udp", addr)
+	if err != nil {
+		return nil, err
+	}
+
+	probe, err := net.Listen("tcp", addr)
+	if err != nil {
+		lock.Close()
+		return nil, err
+	}
+	probe.Close()
+	return lock, nil
+}
