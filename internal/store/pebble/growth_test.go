@@ -198,7 +198,7 @@ func TestCompactionsRunConcurrently(t *testing.T) {
 		}
 	}()
 
-	// The timeout applies to each append, because a busy machine needs long for all of them.
+	// The timeout applies to each append, because their total time can exceed it on a busy machine.
 	hasSecond := func() bool { return disk.compactionTables.Load() > 1 }
 	for !hasSecond() {
 		before := appends.Load()
