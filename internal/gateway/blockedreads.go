@@ -375,14 +375,15 @@ func (br *blockedReads) Notify(l *loop, c *conn, ref uint32, keyIndex int, messa
 }
 
 // Wake makes the current or next blocking read of c query the store, unless it has reached the
-// given ID of the key Wait.Keys[keyIndex].
-func (br *blockedReads) Wake(l *loop, c *conn, keyIndex int, id int64) {
-	read := c.aux.blockedRead
-	if read.Append != nil && read.after[keyIndex] >= id { // message.LastID is below all IDs.
-		return
-	}
-	read.hasNewMessages = true
-	if read.state == blocked {
+// given ID in the key of s. The consumers of a group query in turn.
+func (br *blockedReads) Wake(l *loop, c *conn, s *subscription, id int64) {
+	switch read := c.aux.blockedRead; {
+	case read.Append != nil && read.after[s.keyIndex] >= id: // message.LastID is below all IDs.
+	case read.state != blocked:
+		read.hasNewMessages = true
+	case read.Group != "":
+		br.wakeGroup(l, br.groups[groupQueueKey{s.ref, read.Group}])
+	default:
 		br.query(l, c, read)
 	}
 }

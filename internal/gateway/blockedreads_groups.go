@@ -86,6 +86,11 @@ func (br *blockedReads) notifyGroup(l *loop, ref uint32, read *blockedRead, mess
 		return
 	}
 	queue.newestID = messageID
+	br.wakeGroup(l, queue)
+}
+
+// wakeGroup makes the first read of the queue query the store, now or after the query in progress.
+func (br *blockedReads) wakeGroup(l *loop, queue *groupQueue) {
 	if queue.querying != nil {
 		queue.more = true
 		return

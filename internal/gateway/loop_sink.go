@@ -40,7 +40,7 @@ func (l *loop) WakeReads(ch *channel.Channel, ref uint32, id int64) {
 	l.post(func(l *loop) {
 		l.eachSubscriber(ch, ref, func(c *conn, s *subscription) {
 			if s.kinds&follows != 0 {
-				l.blockedReads.Wake(l, c, int(s.keyIndex), id)
+				l.blockedReads.Wake(l, c, s, id)
 			}
 		})
 	})
