@@ -51,10 +51,11 @@ func (e *emitter) markLoaded(c *Channel, last int64) {
 // return from an outage at any moment.
 //
 // An ID that XADD has chosen says nothing about the time of its push. Such a message is taken to be
-// older than the subscriptions, because a cold channel has seen no push since they began.
+// older than the subscriptions, because a cold channel has seen no push since they began. After a
+// loss, the store reports the ID of the loss as the last ID of older keys, and that is no message.
 func (h *Hub) mayBeUnnoticed(c *Channel, id int64) bool {
 	if h.shared == nil || c.receivers() == 0 || !c.lacks(id) {
 		return false
 	}
-	return id > h.table.locate(c).bucket.lastChosen && id <= h.HighestID()
+	return id > max(h.table.locate(c).bucket.lastChosen, h.shared.Created()) && id <= h.HighestID()
 }

@@ -1,6 +1,7 @@
 package channel_test
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/memory"
 )
 
 // deploy has two hubs without a cluster on one store. The old one has a subscriber of the key "k".
@@ -281,4 +283,45 @@ func TestSlowAppendWakesBlockingReadOfColdChannel(t *testing.T) {
 			})
 		})
 	}
+}
+
+// rolledBackStore has lost data. Like the real stores, it reports the ID of the loss as the last ID
+// of every older key.
+type rolledBackStore struct {
+	*memory.Store
+	loss atomic.Int64
+}
+
+func (s *rolledBackStore) Created() int64 { return s.loss.Load() }
+
+func (s *rolledBackStore) Info(ctx context.Context, key string) (store.Info, error) {
+	return s.afterLoss(s.Store.Info(ctx, key))
+}
+
+func (s *rolledBackStore) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	return s.afterLoss(s.Store.ClaimKey(ctx, key, owner))
+}
+
+func (s *rolledBackStore) afterLoss(info store.Info, err error) (store.Info, error) {
+	info.Last, info.Since = max(info.Last, s.loss.Load()), s.loss.Load()
+	return info, err
+}
+
+// The ID of a loss is no message of an unnoticed process, so it must not disconnect the subscribers
+// of a single node.
+func TestLossInTheStoreKeepsSubscribersOfColdChannel(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		backend := &rolledBackStore{Store: memory.New(memory.Config{})}
+		h, sinks := openHub(t, backend, 1, useDefaultTimeout)
+		c, _, _ := subscribe(t, h, sinks[0], "k", 1)
+		time.Sleep(time.Minute)
+		backend.loss.Store(message.IDAt(time.Now()))
+		time.Sleep(time.Minute)
+
+		publish(t, h, push("k", "typing", 0))
+		if got := textOf(sinks[0].postedTo(c)); got != "typing" || len(sinks[0].kicked) > 0 {
+			t.Errorf("the subscriber got %q and %d disconnects, want only the message", got, len(sinks[0].kicked))
+		}
+	})
 }
