@@ -51,11 +51,7 @@ func (a *appender) finishUnclaimed(h *Hub, w *keyBatch) {
 	}
 	switch {
 	case w.results[0] == nil:
-		prev := w.entries[0].Prev
-		if c.listeners() > 0 && prev > c.highWater {
-			c.state |= needsSync
-		}
-		w.emitsLater = h.loader.noteLastStored(h, c, prev)
+		w.emitsLater = h.loader.noteLastStored(h, c, w.entries[0].Prev)
 	case isUnknown(w.results[0]) && c.state&loaded == 0:
 		c.state |= needsSync
 	}
