@@ -82,7 +82,12 @@ type idClock struct {
 	// overlapEnd is an ID from just before the last call of Hub.ResyncAll, or 0. The messages of
 	// earlier overlaps are below it, although the buckets do not know their IDs.
 	overlapEnd atomic.Int64
-	chosen     chosenBound
+
+	// These fields keep the bound for chosen IDs; see clock_chosen.go.
+	chosenStore   store.Items // nil unless this is a single node with a shared store
+	highestChosen atomic.Int64
+	savedChosen   int64 // owned by run while that is running
+
 	// lock for changing the ID limit; a Go channel, so that waiting can be canceled
 	mu            chan struct{}
 	limit         atomic.Int64  // the ID limit: the highest ID that the node may assign
@@ -131,6 +136,9 @@ func newClock(ctx context.Context, cfg Config, shared store.Shared, patterns *pa
 
 	switch {
 	case cfg.Owns == nil && k.epoch != nil:
+		if err := k.loadChosen(ctx, shared); err != nil {
+			return k, err
+		}
 		// Begin a new epoch (a numbered period of key ownership; see epoch.go). The store can then
 		// recognize and refuse delayed appends that this node sent before it restarted.
 		return k, k.leaveEpoch(ctx, 0)
@@ -346,7 +354,7 @@ func (k *idClock) requestRenewal() {
 func alignID(id int64) int64 { return id &^ (message.IDStep - 1) }
 
 // run raises the ID limit (the highest ID that the node may assign) whenever requestRenewal asks
-// for it, until ctx ends.
+// for it, until ctx ends. It then also saves the bound for chosen IDs.
 //
 // run also has a daily task. A shared store records which node owns each key, but forgets the
 // record after a week. So once a day, run sets the notClaimed bit in all channels, which makes this
@@ -369,6 +377,7 @@ func (k *idClock) run(ctx context.Context) {
 			k.log.Warn("mid limit not renewed: message ids fall behind the clock until the store works", "err", err)
 			sleep.For(ctx, limitRetry)
 		}
+		k.saveChosen(ctx)
 	}
 }
 

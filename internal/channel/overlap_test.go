@@ -250,6 +250,27 @@ func TestNewSubscriberGetsNoEarlierMessage(t *testing.T) {
 	}
 }
 
+// The hub that has chosen the ID keeps running, so the next hub knows only what a crash would leave.
+func TestChosenIDIsNoNewMessageForTheNextProcess(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := startDeploy(t, false)
+		p, id := push("new", "earlier", time.Hour), message.IDAt(time.Now().Add(15*time.Second))
+		p.IDs = message.IDRange{First: id, Last: id}
+		if r := publish(t, d.old, p)[0]; r.Err != nil {
+			t.Fatal(r.Err)
+		}
+		synctest.Wait()
+
+		next, sinks := openHub(t, d.link.Store, 1, useDefaultTimeout)
+		c, _, _ := subscribe(t, next, sinks[0], "new", 1)
+		publish(t, next, push("new", "later", time.Hour))
+		if got := textOf(sinks[0].postedTo(c)); got != "later" {
+			t.Errorf("the subscriber got %q, want only the later message", got)
+		}
+	})
+}
+
 // A blocking read begins while a slow append of the other process is on its way. The message's ID
 // is below the cold channel's high-water mark, so the message is not posted.
 func TestSlowAppendWakesBlockingReadOfColdChannel(t *testing.T) {
