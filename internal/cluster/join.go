@@ -56,7 +56,7 @@ func (a *admission) Join(ctx context.Context) error {
 	a.setAdmitted(true)
 	a.voters.lastRefusal.Store(nil)
 	a.setAdmissionError(ctx, nil)
-	a.topology.addSelfToRing(ctx)
+	a.topology.applyAdmission(ctx)
 	a.links.Announce()
 	return nil
 }

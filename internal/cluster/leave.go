@@ -32,6 +32,11 @@ func (a *admission) Leave(ctx context.Context) error {
 	a.notAdmitted.Store(nil)
 	err := a.topology.registry.Leave(ctx)
 	a.links.Leave()
+	if err == nil {
+		// After an outage, the registry keeps reporting this node for a while. If the node kept its
+		// keys until it ends, it would never tell the new owners of its last messages.
+		a.topology.applyAdmission(ctx)
+	}
 
 	ctx, cancel := context.WithTimeout(ctx, maxLeaveWait)
 	defer cancel()

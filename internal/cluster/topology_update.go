@@ -59,16 +59,16 @@ func (t *topology) setCrashed(names []string) {
 	t.replaceView(newView(v.nodes, v.peers, names, t.links))
 }
 
-// addSelfToRing adds this node to the ring if the registry has reported it. It is called when this
-// node is admitted to the cluster.
-func (t *topology) addSelfToRing(ctx context.Context) {
+// applyAdmission updates the ring after this node has been admitted to the cluster, or has left it.
+// An admitted node is added only if the registry has reported it.
+func (t *topology) applyAdmission(ctx context.Context) {
 	t.mu.Lock()
 	done := t.reportDone
 	if done == nil && len(t.registeredNodes()) > 0 {
 		t.updateView()
 	}
 	t.mu.Unlock()
-	if done != nil { // The report in progress will add this node.
+	if done != nil { // The report in progress will update the ring.
 		select {
 		case <-done:
 		case <-ctx.Done():
