@@ -128,6 +128,11 @@ func (c *cluster) pick() *process {
 	return kernel.Pick(started...)
 }
 
+// staying returns the processes that no fault is ending.
+func (c *cluster) staying() []*process {
+	return slices.DeleteFunc(slices.Clone(c.processes), func(p *process) bool { return p.isLeaving })
+}
+
 // on returns the process that runs on the host, or nil.
 func (c *cluster) on(h network.Host) *process {
 	for _, p := range c.processes {

@@ -43,14 +43,16 @@ const (
 
 // An incident is one occurrence of a fault.
 type incident struct {
-	*world
+	*round
 	victim   *process
 	peer     network.Host // the other end of a link
 	duration time.Duration
 }
 
 var (
-	restartFaults = []fault{{"crash", ends, crash}, {"restart", ends, restart}, {"power failure", ends, cutPower}}
+	crashFault    = fault{"crash", ends, crash}
+	restartFault  = fault{"restart", ends, restart}
+	restartFaults = []fault{crashFault, restartFault, {"power failure", ends, cutPower}}
 	replacement   = fault{"deploy", ends, replace}
 	blindDeploy   = fault{"blind deploy", ends, replaceUnnoticed}
 	memberFaults  = []fault{replacement, {"standby", ends, failOver}, {"resize", ends, resize}}
@@ -93,6 +95,16 @@ func (s Setup) faults() []fault {
 	return slices.Concat(common, linkFaults, restartFaults, memberFaults, memberFaults)
 }
 
+// moves returns the faults that move keys in a cluster of the setup. Those that move them at once
+// are the most likely, because the nodes poll the store while they wait for a silent node.
+func (s Setup) moves() []fault {
+	common := slices.Concat(slices.Repeat([]fault{crashFault, crashFault, restartFault}, 2), restartFaults, absences)
+	if s == staticList {
+		return common
+	}
+	return slices.Concat(common, memberFaults)
+}
+
 // inject applies a fault to a random process, and returns when the fault is over.
 func (r *round) inject(f fault, d time.Duration) {
 	if all := r.cluster.processes; len(all) > 0 {
@@ -106,7 +118,7 @@ func (r *round) injectInto(victim *process, f fault, d time.Duration) {
 		return
 	}
 	w := r.world
-	i := incident{world: w, victim: victim, peer: victim.host, duration: d}
+	i := incident{round: r, victim: victim, peer: victim.host, duration: d}
 	if others := slices.DeleteFunc(slices.Clone(w.cluster.processes), func(p *process) bool { return p == victim }); len(others) > 0 {
 		i.peer = kernel.Pick(others...).host
 	}
@@ -135,22 +147,60 @@ func (w *world) mayEnd(p *process) bool {
 }
 
 func crash(i incident) {
-	i.cluster.kill(i.victim)
+	i.kill()
 	time.Sleep(i.duration)
-	i.cluster.start(i.victim.name, i.victim.host)
+	i.startAgain()
 }
 
 func restart(i incident) {
-	i.cluster.stop(i.victim)
+	i.stop()
 	time.Sleep(i.duration)
-	i.cluster.start(i.victim.name, i.victim.host)
+	i.startAgain()
 }
 
 func cutPower(i incident) {
+	i.keepBusy(i.victim, lastMoment())
 	i.victim.endpoint.Vanish()
 	i.cluster.kill(i.victim)
 	i.disturb(network.Drop, i.victim.host, network.Any)
 	i.network.Reset(network.Clients, i.victim.host) // Real clients would notice by their heartbeats.
+	i.startAgain()
+}
+
+// lastMoment returns for how long a node is kept busy before it fails.
+func lastMoment() time.Duration { return kernel.Between(20*time.Millisecond, time.Second) }
+
+// stop stops the victim cleanly while it is busy, and waits for it.
+func (i incident) stop() {
+	i.keepBusy(i.victim, lastMoment())
+	i.cluster.stop(i.victim)
+}
+
+// kill kills the victim while it is busy. Its last output to the other nodes is often lost, because
+// a kernel discards the unsent data of a connection that it resets.
+func (i incident) kill() {
+	d, losesOutput := lastMoment(), !kernel.OneIn(3)
+	if losesOutput {
+		go i.network.Disturb(d+time.Millisecond, network.Fault{Effect: network.Drop, From: i.victim.host, To: network.AnyNode, IsOneWay: true})
+	}
+	i.keepBusy(i.victim, d)
+
+	i.trace.Printf(trace.Cluster, "%v is killed, and loses its last output: %t", i.victim, losesOutput)
+	i.cluster.kill(i.victim)
+	if losesOutput {
+		i.network.Reset(network.AnyNode, i.victim.host)
+	}
+}
+
+// startAgain starts the victim again. It may leave that until the round's checks are over, because
+// keys that move back are read from the store, which would hide a message that waits.
+func (i incident) startAgain() {
+	hasOthers := i.scenario.setup != deploy && len(i.cluster.staying()) > 0
+	if hasOthers && i.stopped == nil && (i.hasSingleFault || kernel.OneIn(6)) {
+		i.trace.Printf(trace.Cluster, "%v stays down", i.victim)
+		i.stopped = i.victim
+		return
+	}
 	i.cluster.start(i.victim.name, i.victim.host)
 }
 
@@ -199,18 +249,16 @@ func (i incident) handOver(next *process) {
 	await(time.Minute, func() bool { return next.hasStarted || next.IsDead() })
 	time.Sleep(i.duration)
 	if kernel.OneIn(3) {
-		i.trace.Printf(trace.Cluster, "%v is killed", i.victim)
-		i.cluster.kill(i.victim)
+		i.kill()
 	} else {
-		i.cluster.stop(i.victim)
+		i.stop()
 	}
 }
 
 // resize removes the victim from a large cluster, or adds a node to a small one.
 func resize(i incident) {
-	staying := slices.DeleteFunc(slices.Clone(i.cluster.processes), func(p *process) bool { return p.isLeaving })
-	if len(staying) >= 3 {
-		i.cluster.stop(i.victim)
+	if len(i.cluster.staying()) >= 3 {
+		i.stop()
 	} else {
 		i.victim.isLeaving = false
 		i.cluster.add("")
@@ -218,12 +266,14 @@ func resize(i incident) {
 }
 
 func freeze(i incident) {
+	i.keepBusy(i.victim, lastMoment())
 	i.victim.Freeze(i.duration)
 	time.Sleep(i.duration)
 }
 
 // isolate leaves the victim only its clients.
 func isolate(i incident) {
+	i.keepBusy(i.victim, lastMoment())
 	go i.disturb(network.Drop, i.victim.host, network.Store)
 	i.disturb(network.Drop, i.victim.host, network.AnyNode)
 }

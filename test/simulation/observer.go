@@ -87,11 +87,11 @@ func (o *storeObserver) OnItem(it store.Item) {
 	}
 }
 
-func (o *storeObserver) Hold(from network.Host, key string, step database.Step) time.Duration {
+func (o *storeObserver) Hold(from network.Host, key string, step database.Step) <-chan time.Time {
 	if k := o.keys[key]; k != nil {
 		return k.traps.holdCall(o.world.cluster.on(from), step)
 	}
-	return 0
+	return nil
 }
 
 func (o *storeObserver) OnLease(from network.Host) {

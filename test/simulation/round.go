@@ -27,6 +27,11 @@ type round struct {
 	offline   []*connection  // These return only after the faults.
 	active    sync.WaitGroup // the faults, pushes and visits
 
+	// hasSingleFault means that one fault moves the keys of a calm cluster. Nodes compare all their
+	// keys with the store after several faults, which would hide a bug in the move itself.
+	hasSingleFault bool
+	stopped        *process // a node that starts again only after the checks; may be nil
+
 	isAiming    bool // see traps.go
 	aimedFaults int  // how many more faults the traps may inject
 }
@@ -39,6 +44,7 @@ func (w *world) playRound(number int) {
 	}
 
 	r := &round{world: w, mixedKeys: kernel.Pick(1, 3, 10)}
+	r.hasSingleFault = w.scenario.setup != deploy && !w.scenario.hasSafetyNet && kernel.OneIn(3)
 	r.startEarlyFault()
 	for i := range keysPerRound {
 		r.startKey(fmt.Sprintf("%sr%dk%02d", kernel.Pick("", "", "", roomPrefix, shortPrefix), number, i))
@@ -65,6 +71,9 @@ func (w *world) playRound(number int) {
 		for _, s := range k.subscribers {
 			s.leave()
 		}
+	}
+	if p := r.stopped; p != nil {
+		w.cluster.start(p.name, p.host)
 	}
 }
 
@@ -99,6 +108,7 @@ func (r *round) after(d time.Duration, f func()) {
 func (r *round) startEarlyFault() {
 	lead := kernel.Between(12*time.Second, 40*time.Second)
 	switch {
+	case r.hasSingleFault: // The cluster only calms down.
 	case r.scenario.setup == deploy && !r.scenario.hasUsers && !kernel.OneIn(4):
 		// An unnoticed instance may miss a ban, as "Removed users stay out" in the guarantees says.
 		r.active.Go(func() { r.inject(blindDeploy, lead+rand.N(activeTime)) })
@@ -113,6 +123,12 @@ func (r *round) startEarlyFault() {
 }
 
 func (r *round) startFaults() {
+	if r.hasSingleFault {
+		f := kernel.Pick(r.scenario.setup.moves()...)
+		r.after(activeTime-rand.N(activeTime/3), func() { r.inject(f, shortDuration()) })
+		return
+	}
+
 	faults := r.scenario.setup.faults()
 	if kernel.OneIn(2) { // Some races need one kind of fault, and other kinds would hide them.
 		faults = []fault{kernel.Pick(faults...), kernel.Pick(faults...)}

@@ -17,7 +17,9 @@ import (
 //	a client has just subscribed ───────┼──>  ├── a client subscribes, or reconnects
 //	a fault of a node begins or ends ───┘     └── the calling node fails
 //
-// A key that moves is covered, too, because its new owner and its relays read the store.
+// Two traps choose the order of events, too. A node gets pushes to its own keys just before it
+// loses them (keepBusy). And an append that is held up may reach the store just after another node
+// has read the key, so that the answer is outdated when it arrives (releaseAppend).
 
 const (
 	storeTimeout = 2 * time.Second // the default of store_timeout
@@ -32,10 +34,17 @@ type traps struct {
 
 	calls         map[database.Step]int // how many more calls are held up at each step
 	subscriptions int                   // how many more subscriptions are disturbed
+
+	writer     *process      // the last to claim the key or append to it, and so probably its owner
+	holdUntil  time.Duration // the next append is held up if it arrives before this time
+	heldAppend *time.Timer   // releases an append that a read may release earlier; may be nil
 }
 
 func (r *round) startAiming() {
-	r.isAiming, r.aimedFaults = true, kernel.Pick(0, 0, 2, 4)
+	r.isAiming = true
+	if !r.hasSingleFault {
+		r.aimedFaults = kernel.Pick(0, 0, 2, 4)
+	}
 	r.after(aimTime, func() { r.isAiming = false })
 }
 
@@ -53,13 +62,25 @@ func (r *round) setTraps(k *key) *traps {
 	return t
 }
 
-// holdCall returns for how long a call of the store pauses at the step. The caller is nil if its
-// process has ended.
-func (t *traps) holdCall(caller *process, step database.Step) time.Duration {
+// holdCall returns nil, or a channel for which a call of the store waits at the step. The caller is
+// nil if its process has ended.
+func (t *traps) holdCall(caller *process, step database.Step) <-chan time.Time {
+	if step == database.AppendSent || step == database.ClaimSent {
+		t.writer = caller
+	}
+	switch {
+	case step == database.ReadApplied && t.releaseAppend(caller):
+		return time.After(kernel.Between(20*time.Millisecond, storeTimeout/2))
+	case step == database.AppendSent && kernel.Elapsed() < t.holdUntil:
+		t.key.tracef("trap: %s for %v, until another node reads", step, caller)
+		t.holdUntil, t.heldAppend = 0, time.NewTimer(storeTimeout*3/4)
+		return t.heldAppend.C
+	}
+
 	r := t.round
 	isSkipped := kernel.OneIn(2) || step == database.ReadApplied && kernel.OneIn(2) // Reads are frequent.
 	if !r.isAiming || t.calls[step] == 0 || isSkipped {
-		return 0
+		return nil
 	}
 	t.calls[step]--
 
@@ -72,7 +93,43 @@ func (t *traps) holdCall(caller *process, step database.Step) time.Duration {
 		r.aimedFaults--
 		r.after(rand.N(d+d/4), func() { r.injectInto(caller, kernel.Pick(r.scenario.setup.faults()...), shortDuration()) })
 	}
-	return d
+
+	release := time.NewTimer(d)
+	if step == database.AppendSent && kernel.OneIn(2) {
+		t.heldAppend = release
+	}
+	return release.C
+}
+
+// releaseAppend is called when the store has applied a read. It may let a held append of another
+// process go on, and reports whether it did.
+func (t *traps) releaseAppend(reader *process) bool {
+	if t.heldAppend == nil || reader == t.writer || kernel.OneIn(2) || !t.heldAppend.Stop() {
+		return false
+	}
+	t.key.tracef("trap: the append follows a read of %v", reader)
+	t.round.counts.traps++
+	t.heldAppend.Reset(0)
+	t.heldAppend = nil
+	return true
+}
+
+// keepBusy pushes through the node to some of its own keys, and returns after the time d. If the
+// node then loses those keys, some appends are still on their way, and others were just
+// acknowledged.
+func (r *round) keepBusy(node *process, d time.Duration) {
+	for _, k := range r.keys {
+		if k.traps.writer != node || !r.hasSingleFault && !kernel.OneIn(4) {
+			continue
+		}
+		k.tracef("trap: %v is about to lose the key", node)
+		r.counts.traps++
+		if kernel.OneIn(2) {
+			k.traps.holdUntil = kernel.Elapsed() + d + storeTimeout
+		}
+		r.after(rand.N(d), func() { k.pushWith(sending{attempts: kernel.Pick(1, maxAttempts), node: node}) })
+	}
+	time.Sleep(d)
 }
 
 // noteSubscription may push to the key just after s has subscribed. It always does so if the node

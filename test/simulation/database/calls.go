@@ -38,7 +38,7 @@ func (c *conn) ClaimKey(ctx context.Context, key string, owner store.Owner) (sto
 
 func (c *conn) InfoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
 	return batch(ctx, c, keyRead, keys, func(ctx context.Context, keys []string) []store.Result[store.Info] {
-		defer hold(c, ReadApplied, keys, func(key string) string { return key })
+		defer c.holdRead(keys...)
 		results := c.Shared.InfoBatch(ctx, keys)
 		for i, r := range results {
 			c.server.observer.OnRead(c.host, "Info", keys[i], r.Value.Last, r.Err)

@@ -133,14 +133,20 @@ func (c *conn) stall(k kind) {
 	}
 }
 
-// hold pauses a call at the step, for the longest time that the observer wants for any of its keys.
+// hold pauses a call at the step, until the observer has released all its keys.
 func hold[Q any](c *conn, step Step, queries []Q, keyOf func(Q) string) {
-	var d time.Duration
+	var releases []<-chan time.Time
 	for _, q := range queries {
-		d = max(d, c.server.observer.Hold(c.host, keyOf(q), step))
+		if release := c.server.observer.Hold(c.host, keyOf(q), step); release != nil {
+			releases = append(releases, release)
+		}
 	}
-	time.Sleep(d)
+	for _, release := range releases {
+		<-release
+	}
 }
 
-// holdRead pauses a read of one key after it was applied.
-func (c *conn) holdRead(key string) { time.Sleep(c.server.observer.Hold(c.host, key, ReadApplied)) }
+// holdRead pauses a read of the keys after it was applied.
+func (c *conn) holdRead(keys ...string) {
+	hold(c, ReadApplied, keys, func(key string) string { return key })
+}

@@ -23,8 +23,8 @@ type Observer interface {
 	OnRead(from network.Host, call, key string, last int64, err error)
 	// OnItem reports a write of an item.
 	OnItem(it store.Item)
-	// Hold returns for how long a call for the key pauses at the step.
-	Hold(from network.Host, key string, step Step) time.Duration
+	// Hold returns nil, or a channel for which a call for the key waits at the step.
+	Hold(from network.Host, key string, step Step) <-chan time.Time
 	// OnLease reports a write of a lease.
 	OnLease(from network.Host)
 }

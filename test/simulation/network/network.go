@@ -101,10 +101,10 @@ func (n *Network) Has(e Effect, from, to Host) bool {
 	return slices.ContainsFunc(n.faults, func(f *Fault) bool { return f.Effect == e && f.affects(from, to) })
 }
 
-// Reset breaks all connections between two hosts.
+// Reset breaks all connections between two hosts. The first may be AnyNode.
 func (n *Network) Reset(a, b Host) {
 	for _, c := range n.conns {
-		if c.owner.host == a && c.peer.owner.host == b {
+		if a.includes(c.owner.host) && c.peer.owner.host == b {
 			c.reset()
 			c.peer.reset()
 		}
