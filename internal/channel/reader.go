@@ -202,9 +202,10 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 			}
 		}
 
-		if err != nil || known || h.relays.syncAfterGap(h, key, upTo) {
+		if err != nil || known {
 			return upTo, last, info.Since, err
 		}
+		h.relays.skipRemoved(h, key, upTo, last)
 	}
 }
 
@@ -212,8 +213,8 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 // most upTo. The message itself need not exist any more.
 //
 // If the key also has later messages, the result is taken from the next message's field Prev. If
-// that next message has expired or was deleted, the ID cannot be determined, and the result "known"
-// is false.
+// that next message has expired or was deleted, the ID cannot be determined. The result "known" is
+// then false, and "last" is the ID up to which the later messages no longer exist.
 //
 // lastStoredUpTo calls Store.Info itself, because the store.Info that the caller has was read
 // before upTo was determined, and may be outdated.
@@ -223,10 +224,10 @@ func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (la
 		return info.Last, err == nil, err
 	}
 	above, err := r.store.Range(ctx, key, upTo+1, math.MaxInt64, false, 1, 0)
-	if err != nil || len(above) == 0 || above[0].Prev > upTo {
-		return 0, false, err
+	if err != nil || len(above) == 0 {
+		return info.Last, false, err
 	}
-	return above[0].Prev, true, nil
+	return above[0].Prev, above[0].Prev <= upTo, nil
 }
 
 // cacheLastStored saves the argument "last", which the caller has read from the store, in the key's
@@ -246,24 +247,17 @@ func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	return true
 }
 
-// syncAfterGap is called when a resuming client finds that a stored message has expired or was
-// deleted. The argument "upTo" is the last ID that the channel had sent to subscribers at that
-// time, and the missing message is the next stored one.
-//
-// syncAfterGap reports whether the connected subscribers may have missed that message, too. That is
-// the case if another node owns the key and the channel is still at "upTo", so that it has not sent
-// them the message. syncAfterGap then requests a read of the store. That read notices the missing
-// message, and disconnects the subscribers before they get later messages.
-func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
+// skipRemoved moves the cursor of a cold relay that is still at upTo past the following messages,
+// which no longer exist up to the ID "removed". The relay cannot wait for its feed to bring them,
+// because a resuming client needs the channel's last stored ID now.
+func (r *relayTracker) skipRemoved(h *Hub, key string, upTo, removed int64) {
+	var touched SinkSet
 	at := h.table.lock(key)
-	c := at.channel
-	isRelayWithGap := c != nil && c.highWater == upTo && c.state&relayed != 0
-	if isRelayWithGap {
-		h.loader.requestSync(c)
+	if c := at.channel; c != nil && c.highWater == upTo && c.state&(relayed|loaded) == relayed {
+		touched = h.emitter.skipTo(c, removed)
 	}
 	at.bucket.mu.Unlock()
-	h.loader.queue.wake()
-	return isRelayWithGap
+	h.Flush(touched)
 }
 
 // precedesLoss reports whether a client resumes from before the key's record began, and from before

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -585,6 +586,44 @@ func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	b.sink.wantClosedAfter(t, 0)
 	for _, m := range all {
 		m.checkGapUpTo(t, "k", seen.ID, last.ID)
+	}
+}
+
+// A client that has message 1 resumes at node "b", which cannot tell that message 2 exists, because
+// message 3 was deleted and has not reached "b" yet. Message 3 then arrives, so the chain of "b" has
+// no gap. The client must still get message 2, or be disconnected.
+func TestResumeAtRelaySkipsNothingIfNextMessageIsDeleted(t *testing.T) {
+	t.Parallel()
+	backend := &sharedStore{Store: memory.New(memory.Config{})}
+	all := openMembers(t, backend, "a", "b")
+	a, b := all[0], all[1]
+	seen, missed := a.push(t, "k", "1", time.Minute), a.push(t, "k", "2", time.Minute)
+	b.follow(t, a, "k")
+	b.awaitPosition(t, "k")
+	a.feeder.connect(nil)
+	deleted := a.push(t, "k", "3", time.Minute)
+	a.push(t, "k", "4", time.Minute)
+	delayed, err := backend.Range(t.Context(), "k", deleted.ID, math.MaxInt64, false, 0, 0)
+	if _, deleteErr := a.Delete(t.Context(), "k", deleted.ID); err != nil || deleteErr != nil {
+		t.Fatal(err, deleteErr)
+	}
+
+	// The first read is that of Resume. The feed continues before any later read ends.
+	var reads atomic.Int64
+	feed := sync.OnceFunc(func() { b.Flush(b.Feed(&delayed[0]) | b.Feed(&delayed[1])) })
+	backend.beforeRange = func() {
+		if reads.Add(1) > 1 {
+			feed()
+		}
+	}
+	c := b.subscribe(t, "k")
+	page, err := b.Resume(t.Context(), "k", seen.ID, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.awaitPosted(t, c, 1)
+	if len(page.Messages) == 0 || page.Messages[0].ID != missed.ID {
+		b.sink.wantClosedAfter(t, 0)
 	}
 }
 
