@@ -36,6 +36,8 @@ type deployException struct {
 	world  *world
 	recent []storedPush // those of the last returnTime
 	until  time.Duration
+	// bansUntil is like until, but only for an instance that was cut off when its successor started.
+	bansUntil time.Duration
 
 	unnoticed map[*ledger.Push]network.Host // the pushes that meet the first two conditions
 
@@ -54,6 +56,9 @@ type silence struct {
 	hadOverlap bool // another process was running
 	hadStart   bool // another process was starting
 }
+
+// hasMissedStart reports whether the process was cut off when another one started.
+func (s silence) hasMissedStart() bool { return s.hadStart && kernel.Elapsed()-s.began > maxPause }
 
 func (e *deployException) noteStart(p *process) {
 	for _, other := range e.world.cluster.processes {
@@ -85,13 +90,16 @@ func (e *deployException) endSilence(p *process) bool {
 	e.beginSilence(p)
 
 	length := now - s.began
-	wasCutOff := s.hadStart && length > maxPause || s.hadOverlap && length > leaseTime
+	wasCutOff := s.hasMissedStart() || s.hadOverlap && length > leaseTime
 	if e.world.scenario.setup != deploy || !wasCutOff {
 		return false
 	}
 
 	e.world.trace.Printf(trace.Cluster, "%v was silent for %v, so new clients may miss messages", p, length)
 	e.until = now + returnTime
+	if s.hasMissedStart() {
+		e.bansUntil = e.until
+	}
 	e.markRecent()
 	return true
 }
@@ -126,6 +134,14 @@ func (e *deployException) forNewClient(h network.Host, start int64) func(*ledger
 		from, isUnnoticed := e.unnoticed[p]
 		return isUnnoticed && from != h && p.StoredIDs[0] <= start
 	}
+}
+
+// mayMissBan reports whether a ban that began at the given time, and was just answered, may have
+// missed an instance. "Removed users stay out" allows that from the start of a successor during
+// which the old instance is cut off, until the first seconds after the old instance's return.
+func (e *deployException) mayMissBan(began time.Duration) bool {
+	isCutOff := func(p *process) bool { return p.silence.hasMissedStart() }
+	return e.world.scenario.setup == deploy && (began < e.bansUntil || slices.ContainsFunc(e.world.cluster.processes, isCutOff))
 }
 
 // needsSafetyNet reports whether p was stored by an instance that has ended before the other one

@@ -108,12 +108,18 @@ func (k *key) send(p *ledger.Push, how sending) (hadUnknownOutcome bool) {
 }
 
 // ban bans the subscriber's user. If the ban becomes complete, it pushes a message that the user
-// must not get.
+// must not get. It repeats a ban that the exception for deploys applies to.
 func (k *key) ban(s *subscriber) {
 	s.mayBeBanned = true
 	for range maxAttempts {
+		began := kernel.Elapsed()
 		a := k.ask(request{line: "DELETE /v1/users/" + s.user + "/tokens"})
-		if a.isOK() && !bytes.Contains(a.body, []byte(`"missing"`)) {
+		switch {
+		case !a.isOK() || bytes.Contains(a.body, []byte(`"missing"`)):
+		case k.world.exception.mayMissBan(began):
+			s.firstExcused = min(s.firstExcused, len(k.ledger.Pushes))
+			k.push(maxAttempts)
+		default:
 			s.firstForbidden = len(k.ledger.Pushes)
 			k.world.counts.bans++
 			k.push(maxAttempts)

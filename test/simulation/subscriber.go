@@ -30,6 +30,7 @@ type subscriber struct {
 	isReportedOnline bool   // according to the events
 	mayBeBanned      bool
 	firstForbidden   int // the number of the first push after a complete ban
+	firstExcused     int // the same, for a ban that may have missed an instance of a deploy
 }
 
 // addSubscriber adds a client with a random protocol. It does not connect yet.
@@ -50,7 +51,8 @@ func (k *key) addSubscriber() *subscriber {
 
 // subscribe adds a subscription to k. Call it before c connects.
 func (c *connection) subscribe(k *key) *subscriber {
-	s := &subscriber{connection: c, key: k, name: fmt.Sprint(c.protocol.Name, len(k.subscribers)), firstForbidden: math.MaxInt}
+	s := &subscriber{connection: c, key: k, name: fmt.Sprint(c.protocol.Name, len(k.subscribers))}
+	s.firstForbidden, s.firstExcused = math.MaxInt, math.MaxInt
 	s.subscription = client.Subscription{Key: k.name, Handler: s}
 	s.view = k.ledger.NewView(s.name)
 	k.subscribers = append(k.subscribers, s)
@@ -114,6 +116,8 @@ func (s *subscriber) OnMessage(id int64, number int) {
 	s.view.Receive(id, number)
 	if number >= s.firstForbidden {
 		s.key.world.report(s.key.name, fmt.Errorf("ban: %s got push %d, which followed its ban", s.name, number))
+	} else if number >= s.firstExcused {
+		s.key.world.counts.excused++
 	}
 }
 
