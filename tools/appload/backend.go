@@ -111,15 +111,15 @@ func (r *rig) fill(n, size int, key func(i int) string) {
 	if r.store.name == "postgres" {
 		r.runSQL("VACUUM ANALYZE")
 	}
-	r.awaitRest()
+	r.awaitRestOf(r.cluster[0].pid)
 }
 
-// awaitRest waits for up to 10 seconds until the first node is nearly idle.
-func (r *rig) awaitRest() {
+// awaitRestOf waits for up to 10 seconds until a process is nearly idle.
+func (r *rig) awaitRestOf(pid int) {
 	r.poll(10*time.Second, func() bool {
-		before := cpuTime(r.cluster[0].pid)
+		before := cpuTime(pid)
 		time.Sleep(200 * time.Millisecond)
-		return cpuTime(r.cluster[0].pid)-before < 10*time.Millisecond
+		return cpuTime(pid)-before < 10*time.Millisecond
 	})
 }
 

@@ -51,7 +51,7 @@ func (r *rig) measureWithDeadlines(name string, n int, push func()) {
 	sleep(r.ctx, time.Until(lastDeadline))
 	// Reading the metrics costs CPU time too, so it must be rare.
 	r.await("the deadlines to be handled", func() bool {
-		r.awaitRest()
+		r.awaitRestOf(r.cluster[0].pid)
 		return r.sumMetric("gopush_wake_ups_total") >= wakeUps+int64(n)
 	})
 	r.printRow(name, n, before)

@@ -9,160 +9,304 @@ import (
 	"time"
 )
 
-// A node saves a receipt within receiptDelay after its pong. A client that has subscribed or was
-// pinged gets no ping for as long.
-const receiptDelay = 1100 * time.Millisecond
+const (
+	// A node saves a receipt within receiptDelay after its pong. A client that has subscribed or was
+	// pinged gets no ping for as long.
+	receiptDelay = 1100 * time.Millisecond
+	// After a burst of connections, a node collects its garbage within burstDelay. That cost must
+	// not fall into the next row.
+	burstDelay = 5 * time.Second
+	// heartbeatInterval is the same for all servers.
+	heartbeatInterval = 25 * time.Second
+	// livePrefix begins the shared key for which no server records receipts.
+	livePrefix = "live:"
+)
 
-// A comparison lets servers take turns with the same work, so that they share the machine's changes
-// of speed.
+// A comparison lets servers take short turns with the same operations, so that they share the
+// machine's changes of speed.
 type comparison struct {
 	*rig
-	subjects []*subject
-	rounds   int
-	overhead time.Duration          // the CPU time of the request for metrics that has ended this turn
-	resident map[*subject][]float64 // in MB, after each turn
+	subjects   []*subject
+	rounds     int
+	turns      int    // counts the calls of nextOrder
+	news, live string // the shared keys with and without receipts
+	resident   result // the memory after each round
+	results    []result
 }
 
-// runCompare measures the first node and the peers. Each client subscribes to its own inbox, to a
-// shared inbox, and to a shared key without receipts.
+// An operation is a row of a comparison.
+type operation struct {
+	name, label string // the name is for the flag -rows, and the label for tables
+	// A round makes the operation for the first n clients of each server, in turns of perTurn.
+	n, perTurn int
+	// do makes the operation for some of the clients of a server. It may be nil.
+	do func(s *subject, clients []*subscriber)
+	// wait is how long a round continues afterwards, so that the cost of deferred work counts too.
+	wait time.Duration
+
+	prepare func(*subject) // runs before each round and is not measured; may be nil
+}
+
+// runCompare measures the servers of the flag -servers. Each client subscribes to its own inbox, to
+// a shared inbox, and to a shared key without receipts.
 func runCompare(r *rig, clients, rounds int) {
-	node := r.nodeSubject()
-	c := &comparison{rig: r, subjects: []*subject{node}, rounds: max(rounds, 1), resident: map[*subject][]float64{}}
-	for _, name := range strings.FieldsFunc(r.peers, func(c rune) bool { return c == ',' }) {
-		c.subjects = append(c.subjects, r.startPeer(name))
+	c := &comparison{rig: r, rounds: max(rounds, 1), news: "news:" + r.prefix, live: livePrefix + r.prefix}
+	c.resident = newResult("Highest resident memory (MB)")
+	c.resident.showsHighest = true
+	for name := range strings.SplitSeq(r.servers, ",") {
+		c.subjects = append(c.subjects, r.startSubject(name))
 	}
-
-	news, live := "news:"+r.prefix, "live:"+r.prefix
 	for _, s := range c.subjects {
-		r.note("%s has %.1f MB resident without clients", s.name, residentMB(s.pid))
-		for i := range clients {
-			s.subscribers = append(s.subscribers, &subscriber{
-				rig: r, subject: s, user: r.user(i), keys: []string{r.inbox(i), news, live},
-				positions: map[string]publication{}, arrived: make(chan struct{}, 1), leave: func() {},
-			})
-		}
-		c.reconnect(s, s.subscribers)
+		c.addClients(s, clients)
 	}
+	sleep(c.ctx, burstDelay)
 
-	c.takeTurns("broadcast without receipts", clients, func(s *subject) { c.broadcast(s, live) })
-	c.takeTurns("broadcast", clients, func(s *subject) {
-		c.broadcast(s, news)
-		c.awaitReceipts(s, receiptDelay)
-	})
-	c.takeTurns("private message", clients, func(s *subject) {
-		r.each(clients, func(i int) {
-			r.check(s.publish(r.inbox(i)))
-			s.subscribers[i].awaitMessage()
-		})
-		c.awaitReceipts(s, receiptDelay)
-	})
-	some := min(clients, 300)
-	c.takeTurns("reconnect", some, func(s *subject) { c.reconnect(s, s.subscribers[:some]) })
-
+	for _, op := range c.operations(clients) {
+		c.takeTurns(op, c.subjects)
+	}
 	for _, s := range c.subjects {
-		r.note("%s has had %s MB resident, and has ended %d subscriptions", s.name, medianAndRange(c.resident[s]), s.resubscribes.Load())
-		for _, sub := range s.subscribers {
-			sub.leave()
-			if len(sub.arrived) > 0 {
-				r.fail(fmt.Errorf("%s has sent %s too many messages", s.name, sub.user))
-			}
-		}
+		r.note("%s has had %s MB resident, and has ended %d subscriptions", s.name, medianAndRange(c.resident.values[s]), s.resubscribes.Load())
 	}
 	r.printMemory()
 
-	c.measureReturn("resume after a restart", node, news)
-	for _, sub := range node.subscribers {
-		clear(sub.positions)
+	c.resident.isComplete = true // Only gopush is restarted, so its memory would not be comparable.
+	c.measureFirstReceipts(clients)
+	c.dismissClients()
+	if r.table != "" && r.err() == nil {
+		r.check(c.writeTables())
 	}
-	c.measureReturn("subscribe after a restart", node, news)
+
+	if node := c.subjects[0]; node.name == "gopush" {
+		c.measureReturn("resume after a restart", node)
+		for _, sub := range node.subscribers {
+			clear(sub.positions)
+		}
+		c.measureReturn("subscribe after a restart", node)
+	}
+}
+
+func (c *comparison) addClients(s *subject, n int) {
+	c.note("%s has %.1f MB resident without clients", s.name, residentMB(s.pid))
+	for i := range n {
+		s.subscribers = append(s.subscribers, &subscriber{
+			rig: c.rig, subject: s, user: c.user(i), keys: []string{c.inbox(i), c.news, c.live},
+			positions: map[string]publication{}, arrived: make(chan struct{}, 1), leave: func() {},
+		})
+	}
+	c.reconnect(s, s.subscribers)
+}
+
+// dismissClients ends all connections, and fails the rig if a client has got a surplus message.
+func (c *comparison) dismissClients() {
+	for _, s := range c.subjects {
+		for _, sub := range s.subscribers {
+			sub.leave()
+			if len(sub.arrived) > 0 {
+				c.fail(fmt.Errorf("%s has sent %s too many messages", s.name, sub.user))
+			}
+		}
+	}
+}
+
+// operations returns the rows that all servers can do. A turn takes about 50 ms.
+func (c *comparison) operations(clients int) []operation {
+	private := func(s *subject, sub *subscriber) {
+		c.check(s.publish(sub.keys[0]))
+		sub.awaitMessage()
+	}
+	return []operation{
+		{
+			name: "broadcast without receipts", label: "Broadcast that no client acknowledges, for each client (µs)",
+			n: clients, perTurn: clients, do: c.broadcast(c.live),
+		},
+		{
+			name: "broadcast", label: "Broadcast with receipts where the server has them, for each client (µs)",
+			n: clients, perTurn: clients, do: c.broadcast(c.news), wait: receiptDelay,
+		},
+		{
+			name: "private message", label: fmt.Sprintf("Private message, %d in flight (µs)", c.inFlight),
+			n: clients, perTurn: 250, wait: receiptDelay,
+			do: func(s *subject, subs []*subscriber) { c.each(len(subs), func(i int) { private(s, subs[i]) }) },
+		},
+		{
+			name: "single message", label: "Private message, one in flight (µs)",
+			n: min(clients, 600), perTurn: 50, wait: receiptDelay,
+			do: func(s *subject, subs []*subscriber) {
+				for _, sub := range subs {
+					private(s, sub)
+				}
+			},
+		},
+		{
+			name: "reconnect", label: "Reconnect with a full TLS handshake (µs)",
+			n: min(clients, 300), perTurn: 50, do: c.reconnect, wait: 2 * receiptDelay,
+		},
+		{
+			name: "heartbeat", label: "Heartbeat of an idle client, with the server's background work (µs)",
+			n: clients, wait: heartbeatInterval,
+		},
+	}
+}
+
+// measureFirstReceipts measures a broadcast to devices that have had no receipt in the last hour. A
+// node then checks that their positions still exist. A restart makes it forget its checks, so the
+// row needs a store on disk.
+func (c *comparison) measureFirstReceipts(clients int) {
+	nodes := slices.DeleteFunc(slices.Clone(c.subjects), func(s *subject) bool { return s.storage != onDisk })
+	c.takeTurns(operation{
+		name: "first receipt", label: "Broadcast with each device's first receipt in an hour (µs)",
+		n: clients, perTurn: clients, do: c.broadcast(c.news), wait: receiptDelay,
+		prepare: func(s *subject) {
+			c.restart(s)
+			c.reconnect(s, s.subscribers)
+			c.awaitReceipts(s, burstDelay)
+			c.awaitRestOf(s.pid)
+		},
+	}, nodes)
 }
 
 // measureReturn measures a node that knows none of the stored positions of its clients.
-func (c *comparison) measureReturn(name string, node *subject, key string) {
-	if !c.rows.MatchString(name) {
+func (c *comparison) measureReturn(name string, node *subject) {
+	if !c.rows.MatchString(name) || c.table != "" {
 		return
 	}
 
-	c.restartNode()
-	node.pid = c.cluster[0].pid
+	c.restart(node)
 	all := node.subscribers
-	c.measure(name, len(all), func() { c.reconnect(node, all) })
+	c.measure(name, len(all), func() {
+		c.reconnect(node, all)
+		c.awaitReceipts(node, 2*receiptDelay)
+	})
 	c.measure("the next broadcast", len(all), func() {
-		c.broadcast(node, key)
+		c.broadcast(c.news)(node, all)
 		c.awaitReceipts(node, receiptDelay)
 	})
 	c.each(len(all), func(i int) { all[i].leave() })
 }
 
-// takeTurns prints the CPU time of one of the n operations that do makes, for each subject.
-func (c *comparison) takeTurns(name string, n int, do func(*subject)) {
-	if !c.rows.MatchString(name) {
+// takeTurns measures and prints the CPU time of an operation for each of the subjects, if the flag
+// -rows selects it.
+func (c *comparison) takeTurns(op operation, subjects []*subject) {
+	if !c.rows.MatchString(op.name) || len(subjects) == 0 {
 		return
 	}
-	defer c.startProfile(name)()
+	defer c.startProfile(op.name)()
 
-	each := func(total time.Duration) float64 { return float64(total.Microseconds()) / float64(n) }
-	costs, storeCosts := map[*subject][]float64{}, []float64{}
-	order := slices.Clone(c.subjects)
-	for range c.rounds {
-		for _, s := range order {
-			if c.err() != nil {
-				return
+	each := func(total time.Duration) float64 { return float64(total.Microseconds()) / float64(op.n) }
+	costs, storeCosts := newResult(op.label), []float64{}
+	for range c.roundsOf(op) {
+		for _, s := range subjects {
+			if op.prepare != nil {
+				op.prepare(s)
 			}
-			before, storeBefore := cpuTime(s.pid), cpuTime(c.store.pid)
-			c.overhead = 0
-			do(s)
-			costs[s] = append(costs[s], each(cpuTime(s.pid)-before-c.overhead))
-			if s.isGopush {
-				storeCosts = append(storeCosts, each(cpuTime(c.store.pid)-storeBefore))
-			}
-			c.resident[s] = append(c.resident[s], residentMB(s.pid))
 		}
-		slices.Reverse(order)
+
+		storeBefore := cpuTime(c.store.pid)
+		for s, used := range c.runRound(op, subjects) {
+			costs.add(s, each(used))
+			c.resident.add(s, residentMB(s.pid))
+		}
+		storeCosts = append(storeCosts, each(cpuTime(c.store.pid)-storeBefore))
 	}
 
-	for _, s := range c.subjects {
-		c.note("%-27s %-10s %s µs", name, s.name, medianAndRange(costs[s]))
+	c.results = append(c.results, costs)
+	for _, s := range subjects {
+		c.note("%-27s %-26s %-28s µs; ratio to the first %.2f", op.name, s.name, medianAndRange(costs.values[s]), costs.ratio(s, subjects[0]))
 	}
 	if c.store.pid != 0 {
-		c.note("%-27s %-10s %s µs", name, c.store.name, medianAndRange(storeCosts))
+		c.note("%-27s %-26s %-28s µs", op.name, c.store.name, medianAndRange(storeCosts))
 	}
 }
 
-func (c *comparison) reconnect(s *subject, subscribers []*subscriber) {
-	c.each(len(subscribers), func(i int) {
-		subscribers[i].leave()
-		c.check(s.connect(subscribers[i]))
+// runRound returns the CPU time that each server has used for one round of an operation.
+//
+// A server is charged only for its own turns, so that its heartbeats during the other turns do not
+// count. A node saves its receipts after its turn, however, so it is charged for the whole round.
+// An operation without turns charges all servers for its time of waiting.
+func (c *comparison) runRound(op operation, subjects []*subject) map[*subject]time.Duration {
+	used, atStart := map[*subject]time.Duration{}, map[*subject]time.Duration{}
+	for _, s := range subjects {
+		used[s], atStart[s] = 0, cpuTime(s.pid)
+	}
+
+	for from := 0; op.do != nil && from < op.n && c.err() == nil; from += op.perTurn {
+		for _, s := range c.nextOrder(subjects) {
+			before := cpuTime(s.pid)
+			op.do(s, s.subscribers[from:min(from+op.perTurn, op.n)])
+			used[s] += c.awaitEndOfTurn(s) - before
+		}
+	}
+	sleep(c.ctx, op.wait)
+
+	for _, s := range subjects {
+		if s.savesReceiptsLater() || op.do == nil {
+			used[s] = c.awaitReceipts(s, 0) - atStart[s]
+		}
+	}
+	return used
+}
+
+// nextOrder returns the subjects in an order that rotates with each call.
+func (c *comparison) nextOrder(subjects []*subject) []*subject {
+	c.turns++
+	first := c.turns % len(subjects)
+	return slices.Concat(subjects[first:], subjects[:first])
+}
+
+// awaitEndOfTurn waits until a server is nearly idle, because it may still be reading the clients'
+// acknowledgements. It returns the server's CPU time.
+func (c *comparison) awaitEndOfTurn(s *subject) time.Duration {
+	const interval = 5 * time.Millisecond
+	used := cpuTime(s.pid)
+	for range time.Second / interval {
+		before := used
+		sleep(c.ctx, interval)
+		if used = cpuTime(s.pid); used-before < interval/10 {
+			break
+		}
+	}
+	return used
+}
+
+// roundsOf returns the number of rounds for op. An operation that mostly waits gets fewer.
+func (c *comparison) roundsOf(op operation) int {
+	if op.do == nil || op.prepare != nil {
+		return min(c.rounds, 3)
+	}
+	return c.rounds
+}
+
+func (c *comparison) reconnect(s *subject, clients []*subscriber) {
+	c.each(len(clients), func(i int) {
+		clients[i].leave()
+		c.check(s.connect(clients[i]))
 	})
-	c.awaitReceipts(s, 2*receiptDelay)
 }
 
-func (c *comparison) broadcast(s *subject, key string) {
-	c.check(s.publish(key))
-	for _, sub := range s.subscribers {
-		sub.awaitMessage()
+// broadcast returns a function that pushes a message to a shared key, and waits until it arrives.
+func (c *comparison) broadcast(key string) func(*subject, []*subscriber) {
+	return func(s *subject, clients []*subscriber) {
+		c.check(s.publish(key))
+		for _, sub := range clients {
+			sub.awaitMessage()
+		}
 	}
 }
 
-// awaitReceipts waits until a node has saved the receipts that are due within the given time, so
-// that their costs count. Peers have no receipts.
-func (c *comparison) awaitReceipts(s *subject, due time.Duration) {
-	if !s.isGopush {
-		return
-	}
+// restart ends the connections of a node's clients, and restarts the node.
+func (c *comparison) restart(s *subject) {
+	c.each(len(s.subscribers), func(i int) { s.subscribers[i].leave() })
+	c.restartNode(s.node)
+	s.pid = s.node.pid
+}
+
+// awaitReceipts waits for the given time, and then until a node has saved all its receipts. It
+// returns the server's CPU time at that moment, without the cost of the last request for metrics.
+func (c *comparison) awaitReceipts(s *subject, due time.Duration) (used time.Duration) {
 	c.await("the receipts to be saved", func() bool {
 		sleep(c.ctx, due)
-		before := cpuTime(s.pid)
-		metrics := c.getOps("/metrics")
-		c.overhead = cpuTime(s.pid) - before
-		return strings.Contains(metrics, "\ngopush_receipts_unwritten 0\n")
+		due, used = receiptDelay, cpuTime(s.pid)
+		return !s.savesReceiptsLater() || strings.Contains(c.getOpsOf(s.node, "/metrics"), "\ngopush_receipts_unwritten 0\n")
 	})
-}
-
-func medianAndRange(values []float64) string {
-	if len(values) == 0 {
-		return "unknown"
-	}
-	slices.Sort(values)
-	return fmt.Sprintf("%.1f (%.1f to %.1f)", values[len(values)/2], values[0], values[len(values)-1])
+	return used
 }

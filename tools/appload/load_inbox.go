@@ -104,7 +104,7 @@ func announce(crowd []*page, other *page, name, options string) (isCurrent bool)
 }
 
 func runRestart(r *rig, count, size int) {
-	r.restartNode() // The memory of earlier loads must not count.
+	r.restartNode(r.cluster[0]) // The memory of earlier loads must not count.
 	r.fill(count, size, r.inbox)
 	pages := r.newPages(count, r.inbox)
 	defer closePages(pages)
@@ -122,7 +122,7 @@ func runRestart(r *rig, count, size int) {
 
 func measureRestart(r *rig, pages []*page) {
 	began := time.Now()
-	r.restartNode()
+	r.restartNode(r.cluster[0])
 	r.note("the restart took %.1f s", time.Since(began).Seconds())
 	hasReturned := func(p *page) bool { return p.connects.Load() > 1 && p.isCurrent() }
 	r.measure("reconnect", len(pages), func() {

@@ -40,7 +40,7 @@ func runIdle(r *rig, users, size int) {
 	r.addPhones(users)
 	inBatches(users/10, 1000, r.push, func(i int) string { return message(r.inbox(i), `,"delay":86400`) })
 	r.fill(users, size, r.inbox)
-	r.restartNode()
+	r.restartNode(r.cluster[0])
 	sleep(r.ctx, 2*time.Second)
 	r.measure("idle second", seconds, func() { sleep(r.ctx, seconds*time.Second) })
 	r.printMemory()

@@ -49,7 +49,7 @@ Loads:
   idle:USERS:MESSAGES     a second of an idle node
   grow:USERS              the size of the store with a tenth of the users and with all, and the time of a copy
   lifetimes:USERS:SECONDS the size of the store during ten lifetimes of its messages
-  compare:CLIENTS:ROUNDS  memory, broadcasts, private messages and reconnects, in turns with -peers
+  compare:CLIENTS:ROUNDS  memory, broadcasts, private messages, reconnects and heartbeats of the -servers, in turns
   table:USERS:MESSAGES    the baseline: an indexed table under pgbench (only with postgres)
 
 The default is ` + defaultLoads + `
@@ -69,7 +69,8 @@ type options struct {
 	oldPages bool
 	rows     *regexp.Regexp
 	profiles string
-	peers    string
+	servers  string
+	table    string
 }
 
 // A load is a parsed argument. The meaning of its two numbers depends on its name.
@@ -97,7 +98,8 @@ func run() error {
 	flag.BoolVar(&opts.oldPages, "old-pages", false, "imitate the package of 0.5.0, whatever the node's version")
 	flag.TextVar(opts.rows, "rows", regexp.MustCompile(""), "measure only the rows that match this `regexp`")
 	flag.StringVar(&opts.profiles, "profiles", "", "save a CPU profile of each row's first seconds in this `folder`")
-	flag.StringVar(&opts.peers, "peers", "", "the other servers in a comparison, separated by commas: centrifuge, nchan or mosquitto")
+	flag.StringVar(&opts.servers, "servers", "gopush", "the servers in a comparison, separated by commas: "+serverNames()+", or gopush=FILE for another binary")
+	flag.StringVar(&opts.table, "table", "", "write a comparison into the benchmarks' pages, as the generated part with this `name`")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage)
 		flag.PrintDefaults()

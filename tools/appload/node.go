@@ -15,6 +15,7 @@ import (
 // A node is a process of gopush. Pages and the backend use the first node of a cluster.
 type node struct {
 	name, public, admin, ops string
+	binary, settings         string // the program, and its configuration file
 	cmd                      *exec.Cmd
 	pid                      int
 }
@@ -89,14 +90,22 @@ func (r *rig) writeFile(name string, data []byte) {
 
 func (r *rig) startNodes() {
 	for i := range r.nodes {
-		n := &node{name: fmt.Sprint("n", i), public: r.freeAddress(), admin: r.freeAddress(), ops: r.freeAddress()}
+		n := r.newNode(fmt.Sprint("n", i))
 		r.cluster = append(r.cluster, n)
 		r.startNode(n)
 	}
 }
 
+// newNode returns a node with the rig's program and settings, and with its own ports and data.
+func (r *rig) newNode(name string) *node {
+	return &node{
+		name: name, binary: r.binary, settings: "gopush.toml",
+		public: r.freeAddress(), admin: r.freeAddress(), ops: r.freeAddress(),
+	}
+}
+
 func (r *rig) startNode(n *node) {
-	n.cmd = r.command(r.binary, "serve", "--config", "gopush.toml", "--node", n.name, "--data", n.name, "--log-level", "error",
+	n.cmd = r.command(n.binary, "serve", "--config", n.settings, "--node", n.name, "--data", n.name, "--log-level", "error",
 		"--public", n.public+"?tls_cert=cert.pem&tls_key=key.pem", "--admin", n.admin, "--ops", n.ops)
 	n.cmd.Stderr = os.Stderr
 	n.pid = r.start(n.cmd, syscall.SIGKILL)
@@ -109,17 +118,20 @@ func (r *rig) startNode(n *node) {
 	})
 }
 
-// restartNode restarts the first node as systemd would.
-func (r *rig) restartNode() {
-	n := r.cluster[0]
+// restartNode restarts a node as systemd would.
+func (r *rig) restartNode(n *node) {
 	if r.err() == nil && r.check(n.cmd.Process.Signal(syscall.SIGTERM)) && r.check(n.cmd.Wait()) {
 		r.startNode(n)
 	}
 }
 
 // getOps returns a page of the first node's ops listener.
-func (r *rig) getOps(path string) string {
-	text, err := r.request("GET", "http://"+r.cluster[0].ops+path, "")
+func (r *rig) getOps(path string) string { return r.getOpsOf(r.cluster[0], path) }
+
+// getOpsOf returns a page of a node's ops listener. It asks for no compression, whose buffers would
+// add to the node's memory.
+func (r *rig) getOpsOf(n *node, path string) string {
+	text, err := r.request("GET", "http://"+n.ops+path, "", "Accept-Encoding", "identity")
 	r.check(err)
 	return text
 }

@@ -12,8 +12,10 @@ import (
 )
 
 // readProc returns a file of a process, or "" if the process has gone.
-func readProc(pid int, name string) string {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, name))
+func readProc(pid int, name string) string { return readProcFile(fmt.Sprint(pid, "/", name)) }
+
+func readProcFile(name string) string {
+	text, _ := os.ReadFile("/proc/" + name)
 	return string(text)
 }
 

@@ -5,20 +5,52 @@ package main
 import (
 	"bufio"
 	"fmt"
+	"io"
+	"maps"
 	"net"
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 )
 
-// A subject is a running server in a comparison: the rig's first node, or a peer.
+// A work describes what a server does with its messages and clients in a comparison.
+type work struct {
+	title       string
+	storage     string // where the server keeps a message for clients that are offline
+	hasReceipts bool   // clients acknowledge messages, and the server records that
+	resumes     bool   // a client that reconnects gets the messages that it has missed
+	checksJWT   bool
+	publisher   string // the protocol of the backend
+}
+
+const onDisk, inMemory, unstored = "on disk", "in memory", "no"
+
+// works has the work of each server, by its name in the flag -servers. The variants of gopush do
+// only the work of a peer, as far as their settings allow.
+var works = map[string]work{
+	"gopush":          {"gopush", onDisk, true, true, true, "HTTP"},
+	"gopush-memory":   {"gopush, like QoS 1", inMemory, true, true, true, "HTTP"},
+	"mosquitto-qos1":  {"Mosquitto, QoS 1", inMemory, true, true, false, "MQTT"},
+	"gopush-unstored": {"gopush, like QoS 0", unstored, false, false, true, "Redis"},
+	"mosquitto":       {"Mosquitto, QoS 0", unstored, false, false, false, "MQTT"},
+	"gopush-plain":    {"gopush, without disk and receipts", inMemory, false, true, true, "HTTP"},
+	"centrifuge":      {"Centrifuge library", inMemory, false, true, true, "HTTP"},
+	"nchan":           {"Nchan", inMemory, false, false, false, "HTTP"},
+}
+
+func serverNames() string { return strings.Join(slices.Sorted(maps.Keys(works)), ", ") }
+
+// A subject is a running server in a comparison.
 type subject struct {
+	work
 	name         string
+	node         *node // nil unless the server is gopush
 	pid          int
-	isGopush     bool
 	subscribers  []*subscriber
 	resubscribes atomic.Int64
 
@@ -27,12 +59,67 @@ type subject struct {
 	publish func(key string) error
 }
 
-func (r *rig) nodeSubject() *subject {
-	n := r.cluster[0]
-	return &subject{
-		name: "gopush", pid: n.pid, isGopush: true,
-		connect: func(s *subscriber) error { return s.connectSDK(n.public) },
-		publish: r.httpPublisher("http://" + n.admin + "/v1/push/%s?wake_after=0"),
+func (s *subject) savesReceiptsLater() bool { return s.node != nil && s.hasReceipts }
+
+// startSubject starts a server with the certificate of the nodes. Each server takes pushes on a
+// second port without TLS. The name "gopush" stands for the rig's first node, which already runs.
+func (r *rig) startSubject(name string) *subject {
+	kind, binary, _ := strings.Cut(name, "=")
+	w, isKnown := works[kind]
+	s := &subject{work: w, name: name}
+
+	switch {
+	case !isKnown:
+		r.fail(fmt.Errorf("the server %q is none of %s", kind, serverNames()))
+	case name == "gopush":
+		r.useNode(s, r.cluster[0])
+	case strings.HasPrefix(kind, "gopush"):
+		r.startVariant(s, binary)
+	case kind == "centrifuge":
+		r.startCentrifuge(s, r.freeAddress())
+	case kind == "nchan":
+		r.startNchan(s, r.freeAddress())
+	default:
+		r.startMosquitto(s, r.freeAddress())
+	}
+	return s
+}
+
+// startVariant starts a further node that does only the work of s. If binary is empty, the node
+// runs the rig's program.
+func (r *rig) startVariant(s *subject, binary string) {
+	if r.store.name != "pebble" {
+		r.fail(fmt.Errorf("the server %s needs -stores pebble", s.name))
+		return
+	}
+
+	settings := r.readFile("gopush.toml")
+	if s.storage != onDisk {
+		settings = strings.Replace(settings, `store = "pebble"`, `store = "memory"`, 1)
+	}
+	if !s.hasReceipts {
+		settings = regexp.MustCompile(`(?m)^(inbox|wake_after) .*$`).ReplaceAllString(settings, "")
+	}
+
+	n := r.newNode(fmt.Sprint("variant", len(r.cleanups))) // The number makes the name unique.
+	n.settings = n.name + ".toml"
+	r.writeFile(n.settings, []byte(settings))
+	if binary != "" {
+		var err error
+		n.binary, err = filepath.Abs(binary)
+		r.check(err)
+	}
+	r.startNode(n)
+	r.useNode(s, n)
+}
+
+// useNode makes the running node n the server of s.
+func (r *rig) useNode(s *subject, n *node) {
+	s.node, s.pid = n, n.pid
+	s.connect = func(s *subscriber) error { return s.connectSDK(n.public) }
+	s.publish = r.httpPublisher("http://" + n.admin + "/v1/push/%s?wake_after=0")
+	if s.storage == unstored {
+		s.publish = r.redisPublisher(r.dialWhenReady(s, n.admin))
 	}
 }
 
@@ -44,21 +131,25 @@ func (r *rig) httpPublisher(format string) func(key string) error {
 	}
 }
 
-// startPeer starts another server with the certificate of the nodes. Like a node, it takes pushes
-// on a second port without TLS.
-func (r *rig) startPeer(name string) *subject {
-	s, public := &subject{name: name}, r.freeAddress()
-	switch name {
-	case "centrifuge":
-		r.startCentrifuge(s, public)
-	case "nchan":
-		r.startNchan(s, public)
-	case "mosquitto":
-		r.startMosquitto(s, public)
-	default:
-		r.fail(fmt.Errorf("the peer %q is not centrifuge, nchan or mosquitto", name))
+// redisPublisher returns a function that sends the Redis command PUBLISH. Like an MQTT publisher
+// with QoS 0, the function does not wait for a reply. A refused message is noticed because it never
+// arrives.
+func (r *rig) redisPublisher(conn net.Conn) func(key string) error {
+	if conn == nil {
+		return func(string) error { return r.err() }
 	}
-	return s
+	go io.Copy(io.Discard, conn) // The copy ends when the rig closes the connection.
+
+	send := func(args ...string) error {
+		command := fmt.Appendf(nil, "*%d\r\n", len(args))
+		for _, arg := range args {
+			command = fmt.Appendf(command, "$%d\r\n%s\r\n", len(arg), arg)
+		}
+		_, err := conn.Write(command)
+		return err
+	}
+	r.check(send("AUTH", r.apiKey))
+	return func(key string) error { return send("PUBLISH", key, payload) }
 }
 
 // startCentrifuge runs the program of tools/centrifuge, which must be beside this program.
@@ -105,36 +196,6 @@ func (r *rig) startNchan(s *subject, public string) {
 
 	s.connect = func(s *subscriber) error { return s.connectNchan(public) }
 	s.publish = r.httpPublisher("http://" + admin + "/push/%s")
-}
-
-// The setting "user" keeps a Mosquitto that root has started from losing access to the certificate.
-const mosquittoSettings = `user root
-log_dest none
-allow_anonymous true
-set_tcp_nodelay true
-listener %s 127.0.0.1
-certfile cert.pem
-keyfile key.pem
-listener %s 127.0.0.1
-`
-
-func (r *rig) startMosquitto(s *subject, public string) {
-	admin := r.freeAddress()
-	port := func(address string) string { return strings.TrimPrefix(address, "127.0.0.1:") }
-	r.writeFile("mosquitto.conf", fmt.Appendf(nil, mosquittoSettings, port(public), port(admin)))
-	s.pid = r.start(r.command("mosquitto", "-c", "mosquitto.conf"), syscall.SIGKILL)
-	conn := r.dialWhenReady(s, admin)
-	if conn == nil {
-		return
-	}
-
-	_, err := conn.Write(mqttLogin("publisher"))
-	r.check(err)
-	s.connect = func(s *subscriber) error { return s.connectMQTT(public) }
-	s.publish = func(key string) error {
-		_, err := conn.Write(mqttPacket(mqttPublish, mqttTopic(key)+payload))
-		return err
-	}
 }
 
 // dialWhenReady returns a connection that ends with the rig, or nil if the rig has failed.

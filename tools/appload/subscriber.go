@@ -3,11 +3,8 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"crypto/tls"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -78,7 +75,10 @@ func (s *subscriber) connectSDK(address string) error {
 	conn := socket.conn
 
 	keys, personal := s.keys, ""
-	if s.subject.isGopush {
+	if !s.subject.resumes {
+		clear(s.positions)
+	}
+	if s.subject.node != nil {
 		keys, personal = keys[1:], fmt.Sprintf(`,"subs":{%q:{%s}}`, keys[0], s.resumeFields(keys[0]))
 	}
 	commands := fmt.Appendf(nil, `{"connect":{"token":%q,"name":"js"%s},"id":1}`, s.rig.signToken(s.user), personal)
@@ -111,11 +111,11 @@ func (s *subscriber) connectSDK(address string) error {
 					s.onPublication(key, missed)
 				}
 				unanswered--
-			case got.Push.Unsubscribe != nil && !s.subject.isGopush:
+			case got.Push.Unsubscribe != nil && s.subject.node == nil:
 				// The Centrifuge library ends a subscription whose position it doubts.
 				s.subject.resubscribes.Add(1)
 				conn.Write(context.Background(), websocket.MessageText, subscribe(got.Push.Channel))
-			case got.Push.Pub.Offset > 0:
+			case bytes.Contains(line, []byte(`"pub":`)): // An unstored message has no offset.
 				s.onPublication(got.Push.Channel, got.Push.Pub)
 			case bytes.HasPrefix(line, []byte("{}")):
 				conn.Write(context.Background(), websocket.MessageText, line) // The next read reports errors.
@@ -157,72 +157,4 @@ func (s *subscriber) connectNchan(address string) error {
 		return err
 	}, socket.conn.CloseNow)
 	return nil
-}
-
-// These are the first bytes of packets; see MQTT 3.1.1, section 2.2.
-const mqttConnect, mqttPublish, mqttSubscribe, mqttPing = 0x10, 0x30, 0x82, 0xc0
-
-func mqttPacket(kind byte, body string) []byte {
-	return append(binary.AppendUvarint([]byte{kind}, uint64(len(body))), body...)
-}
-
-func mqttString(s string) string {
-	return string(binary.BigEndian.AppendUint16(nil, uint16(len(s)))) + s
-}
-
-// mqttTopic encodes a key without the character "#", which is a wildcard in MQTT.
-func mqttTopic(key string) string { return mqttString(strings.ReplaceAll(key, "#", "")) }
-
-// mqttLogin asks for version 3.1.1, a clean session, and the longest keep-alive time.
-func mqttLogin(name string) []byte {
-	return mqttPacket(mqttConnect, mqttString("MQTT")+"\x04\x02\xff\xff"+mqttString(name))
-}
-
-func (s *subscriber) connectMQTT(address string) error {
-	dialer := newDialer()
-	dialer.Timeout = sdkTimeout
-	conn, err := tls.DialWithDialer(dialer, "tcp", address, s.rig.clientTLS())
-	if err != nil {
-		return err
-	}
-
-	in := bufio.NewReaderSize(conn, 256)
-	read := func() error {
-		kind, err := in.ReadByte()
-		if err != nil {
-			return err
-		}
-		size, err := binary.ReadUvarint(in)
-		if err != nil {
-			return err
-		}
-		_, err = in.Discard(int(size))
-		if kind == mqttPublish {
-			s.onMessage()
-		}
-		return err
-	}
-
-	topics := "\x00\x01" // the ID of the packet
-	for _, key := range s.keys {
-		topics += mqttTopic(key) + "\x00" // no acknowledgements
-	}
-	defer time.AfterFunc(time.Minute, func() { conn.Close() }).Stop()
-	_, err = conn.Write(append(mqttLogin(s.user), mqttPacket(mqttSubscribe, topics)...))
-	for unanswered := 2; err == nil && unanswered > 0; unanswered-- {
-		err = read()
-	}
-
-	s.keepReading(read, conn.Close)
-	sendMQTTHeartbeats(conn)
-	return err
-}
-
-// sendMQTTHeartbeats pings as often as the other servers do, until conn is closed.
-func sendMQTTHeartbeats(conn *tls.Conn) {
-	time.AfterFunc(25*time.Second, func() {
-		if _, err := conn.Write(mqttPacket(mqttPing, "")); err == nil {
-			sendMQTTHeartbeats(conn)
-		}
-	})
 }

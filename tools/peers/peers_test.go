@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"gopush/tools/generated"
 )
 
 // newRepository returns a directory with a page that has the marks, and a fake gopush that prints
@@ -17,10 +18,10 @@ import (
 func newRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
-	page := "before\n" + beginMark("summary") + "stale\n" + endMark + "\nafter\n" + beginMark("machine") + endMark
+	page := "before\n" + generated.Begin("summary") + "stale\n" + generated.End + "\nafter\n" + generated.Begin("machine") + generated.End
 	tables := ""
 	for _, s := range sections() {
-		tables += beginMark(s.id) + endMark
+		tables += generated.Begin(s.id) + generated.End
 	}
 	script := `#!/bin/sh
 case "$*" in
@@ -40,8 +41,8 @@ case "$*" in
 *) echo '{"runs":[{"cpu_us_per_delivery":3,"latency":{"p99_us":2000}}],"tally":{"received":20}}' ;;
 esac
 `
-	writeFile(t, filepath.Join(root, summaryPage), page)
-	writeFile(t, filepath.Join(root, resultsPage), tables)
+	writeFile(t, filepath.Join(root, generated.SummaryPage), page)
+	writeFile(t, filepath.Join(root, generated.ResultsPage), tables)
 	writeFile(t, filepath.Join(root, "bin", "gopush"), script)
 	writeFile(t, filepath.Join(root, crowdTool), `#!/bin/sh
 case "$*" in
@@ -70,7 +71,7 @@ func writeFile(t *testing.T, file, text string) {
 // readPages returns the concatenated text of the pages that render writes.
 func readPages(t *testing.T, root string) (all []byte) {
 	t.Helper()
-	for _, page := range []string{summaryPage, resultsPage} {
+	for _, page := range []string{generated.SummaryPage, generated.ResultsPage} {
 		text, err := os.ReadFile(filepath.Join(root, page))
 		if err != nil {
 			t.Fatal(err)
@@ -95,7 +96,7 @@ func TestRunAndRender(t *testing.T) {
 	}
 	text := readPages(t, root)
 	for _, want := range []string{
-		"before\n" + beginMark("summary") + "\n",
+		"before\n" + generated.Begin("summary") + "\n",
 		"    gopush bench " + broadcastOneInFlight + "  # broadcast-1\n",
 		"| gopush, TCP | 3.00 | 0.75 |",
 		"| Redis (6 lost, 40 messages received) | 8.00 |",
@@ -117,7 +118,7 @@ func TestRunAndRender(t *testing.T) {
 		"| Bytes per connection | 300 | Mosquitto: 100 | 3.00 | Mosquitto |",
 		"| Pushes per second | 105 | Centrifuge library: 100 | 1.05 | about equal |",
 		"| Messages per second | – | – | – | not measured |",
-		endMark + "\nafter\n",
+		generated.End + "\nafter\n",
 	} {
 		if !strings.Contains(string(text), want) {
 			t.Errorf("the page lacks %q:\n%s", want, text)
@@ -206,15 +207,6 @@ func TestRenderTwiceChangesNothing(t *testing.T) {
 	}
 	if texts[0] != texts[1] {
 		t.Errorf("rendered first %q, then %q", texts[0], texts[1])
-	}
-}
-
-func TestReplaceGeneratedRequiresMarks(t *testing.T) {
-	t.Parallel()
-	for _, page := range []string{"", beginMark("x") + "no end", endMark} {
-		if got, err := replaceGenerated(page, beginMark("x"), "results"); err == nil {
-			t.Errorf("fill(%q) = %q, want an error", page, got)
-		}
 	}
 }
 

@@ -2,26 +2,15 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"gopush/tools/generated"
 )
-
-// The pages with generated parts, relative to the root of the repository.
-const (
-	summaryPage = "docs/internals/benchmarks.md"
-	resultsPage = "bench/README.md"
-)
-
-// endMark ends a generated part of a page. All text outside these parts is written by hand.
-const endMark = "<!-- end -->"
-
-// beginMark returns the line that begins the generated part with the given name.
-func beginMark(name string) string { return "<!-- generated: " + name + " -->\n" }
 
 // render writes the summary and the plots into the manual, and the table of each load into
-// resultsPage.
+// generated.ResultsPage.
 func render(root, results string) error {
 	outcomes, err := loadAll(results)
 	if err != nil {
@@ -37,26 +26,11 @@ func render(root, results string) error {
 			return err
 		}
 	}
-	if err := updatePage(filepath.Join(root, resultsPage), tables); err != nil {
+	if err := generated.Update(filepath.Join(root, generated.ResultsPage), tables); err != nil {
 		return err
 	}
 	parts := map[string]string{"summary": summary(outcomes), "machine": describeMachines(outcomes)}
-	return updatePage(filepath.Join(root, summaryPage), parts)
-}
-
-// updatePage replaces the generated parts of file, which are given by their names.
-func updatePage(file string, parts map[string]string) error {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	page := string(text)
-	for name, part := range parts {
-		if page, err = replaceGenerated(page, beginMark(name), part); err != nil {
-			return fmt.Errorf("%s: %w", file, err)
-		}
-	}
-	return os.WriteFile(file, []byte(page), 0o644)
+	return generated.Update(filepath.Join(root, generated.SummaryPage), parts)
 }
 
 // loadAll reads the outcomes of all workloads. A workload that was not measured has an empty one.
@@ -99,15 +73,4 @@ func describeMachines(outcomes map[string]*workloadResult) string {
 		}
 	}
 	return text
-}
-
-// replaceGenerated replaces the text between the mark begin and the next end mark of page by
-// results.
-func replaceGenerated(page, begin, results string) (string, error) {
-	before, rest, found := strings.Cut(page, begin)
-	_, after, ended := strings.Cut(rest, endMark)
-	if !found || !ended {
-		return "", fmt.Errorf("the marks %q and %q are missing; put them where the results belong", strings.TrimSpace(begin), endMark)
-	}
-	return before + begin + "\n" + strings.Trim(results, "\n") + "\n\n" + endMark + after, nil
 }

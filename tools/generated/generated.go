@@ -1,0 +1,41 @@
+// Package generated writes the results of benchmarks into Markdown pages. A generated part of a page
+// stands between two marks, and all other text is written by hand.
+package generated
+
+import (
+	"fmt"
+	"os"
+	"strings"
+)
+
+// These are the pages with results, relative to the root of the repository.
+const (
+	SummaryPage = "docs/internals/benchmarks.md"
+	ResultsPage = "bench/README.md"
+)
+
+// End is the mark that ends a generated part.
+const End = "<!-- end -->"
+
+// Begin returns the line that begins the generated part with the given name.
+func Begin(name string) string { return "<!-- generated: " + name + " -->\n" }
+
+// Update replaces the generated parts of file, which are given by their names. If the marks of a
+// part are missing, it leaves the file unchanged.
+func Update(file string, parts map[string]string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+
+	page := string(text)
+	for name, part := range parts {
+		before, rest, found := strings.Cut(page, Begin(name))
+		_, after, ended := strings.Cut(rest, End)
+		if !found || !ended {
+			return fmt.Errorf("%s: the marks %q and %q are missing; put them where the results belong", file, strings.TrimSpace(Begin(name)), End)
+		}
+		page = before + Begin(name) + "\n" + strings.Trim(part, "\n") + "\n\n" + End + after
+	}
+	return os.WriteFile(file, []byte(page), 0o644)
+}
