@@ -58,17 +58,17 @@ func (c *Config) keepOf(at slot) time.Duration {
 	return c.keepOfMarks(at.key)
 }
 
-// isStale reports whether a stored position is due for renewal. The map "owned" holds the stored
-// positions of the same user or token in the key, including this one.
-func (c *Config) isStale(at slot, owned map[message.Holder]record) bool {
+// isStale reports whether a stored position is due for renewal. The argument "owned" is the number
+// of stored positions of the same user or token in the key, including this one.
+func (c *Config) isStale(at slot, stored record, owned int) bool {
 	now, period := c.Now(), c.renewalPeriod()
 
 	// registry.limitDevices evicts the device that was written longest ago. Near that limit, the
 	// writes must therefore show which devices are in use.
-	if len(owned) > c.Limits().MaxDevices/2 {
+	if owned > c.Limits().MaxDevices/2 {
 		period = min(period, time.Hour)
 	}
-	return owned[at.holder].expires.Before(now.Add(c.keepOf(at) - period))
+	return stored.expires.Before(now.Add(c.keepOf(at) - period))
 }
 
 // isRecentlyErased reports whether each subscription of user must write its position. Only a write

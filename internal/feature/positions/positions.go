@@ -60,6 +60,9 @@ type Config struct {
 	Store        Store
 	StoreTimeout time.Duration
 	Limits       func() Limits
+	// NodeMemory is the memory that the node may use, in bytes, of which a small share caches
+	// which positions exist. If it is 0, 1 GiB is assumed.
+	NodeMemory int64
 	// Access returns the rules that say which keys are inboxes. If it is nil, none is.
 	Access func() *auth.Access
 
@@ -270,7 +273,7 @@ func (s *Service) load(ctx context.Context, at slot) (current position, owned ma
 // that was written recently, so that reconnecting rarely causes a write.
 func (s *Service) renew(at slot, owned map[message.Holder]record) {
 	for h, r := range owned {
-		if (h == at.holder || h.IsReadMarker()) && s.cfg.isStale(slot{at.key, h}, owned) {
+		if (h == at.holder || h.IsReadMarker()) && s.cfg.isStale(slot{at.key, h}, r, len(owned)) {
 			s.writer.add(slot{at.key, h}, r.position, renewal)
 		}
 	}
@@ -283,7 +286,7 @@ func (s *Service) mayHaveStaleMarks(at slot, owned map[message.Holder]record) bo
 	if !isStored {
 		return false
 	}
-	return s.cfg.isStale(at, owned) || marker.expires.After(s.cfg.Now().Add(s.cfg.keepOf(at)+checkPeriod))
+	return s.cfg.isStale(at, marker, len(owned)) || marker.expires.After(s.cfg.Now().Add(s.cfg.keepOf(at)+checkPeriod))
 }
 
 // Sync returns when the positions that any node has accepted before the call are in the store. It

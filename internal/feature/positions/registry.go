@@ -5,10 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/access/quota"
@@ -19,52 +16,22 @@ import (
 // ErrNoRoom means that a new position was not saved, because Config.Quota has refused it.
 var ErrNoRoom error = message.Exhausted("it has no room for new positions")
 
-const (
-	// checkPeriod is the longest time for which a position is updated without checking that it
-	// still exists in the store. A position that has been removed must be registered again, so that
-	// the limits apply to it.
-	checkPeriod = time.Hour
-	// checkedSlots is the number of entries in the table registry.checked. If more positions than
-	// that are active, they displace each other, and more writes need a read first.
-	checkedSlots = 1 << 19
-)
+// checkPeriod is the longest time for which a position is updated without checking that it still
+// exists in the store. A position that has been removed must be registered again, so that the limits
+// apply to it.
+const checkPeriod = time.Hour
 
 // registry adds new positions to the store, which is called registering, and enforces the limits
 // for each user. Above a limit, it removes the user's least recently used positions. Refusing the
 // new position instead would lock out a user who has reinstalled an app often enough.
 type registry struct {
-	cfg   *Config
-	stats *stats
-	seed  maphash.Seed
-	// The table "checked" caches which positions are known to exist in the store. It holds a
-	// fingerprint of each slot, and is allocated when it is first used. A new entry overwrites the
-	// one at its index.
-	checked     func() *[checkedSlots]atomic.Uint64
-	generations generations
+	cfg     *Config
+	stats   *stats
+	checked *checkedSlots
 }
 
 func newRegistry(cfg *Config, st *stats) *registry {
-	newTable := func() *[checkedSlots]atomic.Uint64 { return new([checkedSlots]atomic.Uint64) }
-	return &registry{cfg: cfg, stats: st, seed: maphash.MakeSeed(), checked: sync.OnceValue(newTable)}
-}
-
-// fingerprint returns the entry of r.checked for a slot, and the value that marks the slot as
-// checked. That value changes once in each checkPeriod, which makes the mark expire. It changes at
-// a different moment for each slot.
-func (r *registry) fingerprint(at slot, now time.Time) (*atomic.Uint64, uint64) {
-	hash := maphash.Comparable(r.seed, at)
-	period := (uint64(now.UnixNano()) + hash>>8) / uint64(checkPeriod)
-	return &r.checked()[hash%checkedSlots], hash + period + r.generations.of(at)
-}
-
-func (r *registry) isChecked(at slot, now time.Time) bool {
-	entry, want := r.fingerprint(at, now)
-	return entry.Load() == want
-}
-
-func (r *registry) markChecked(at slot, now time.Time) {
-	entry, value := r.fingerprint(at, now)
-	entry.Store(value)
+	return &registry{cfg: cfg, stats: st, checked: newCheckedSlots(cfg.NodeMemory)}
 }
 
 // loadOwned returns the stored positions that the user or token of a slot has in the slot's key.
@@ -79,14 +46,28 @@ func recordsOf(items []store.Item) map[message.Holder]record {
 	owned := make(map[message.Holder]record, len(items))
 	for i := range items {
 		if h, ok := parseName(items[i].Name); ok {
-			r := recordOf(&items[i])
-			if h.IsReadMarker() {
-				r.until = items[i].ExpiresMilli()
-			}
-			owned[h] = r
+			owned[h] = recordOfHolder(h, &items[i])
 		}
 	}
 	return owned
+}
+
+// findRecord is like recordsOf for the position of one holder. It saves the allocation of a map.
+func findRecord(items []store.Item, h message.Holder) (r record, isFound bool) {
+	for i := range items {
+		if found, ok := parseName(items[i].Name); ok && found == h {
+			return recordOfHolder(h, &items[i]), true
+		}
+	}
+	return record{}, false
+}
+
+func recordOfHolder(h message.Holder, it *store.Item) record {
+	r := recordOf(it)
+	if h.IsReadMarker() {
+		r.until = it.ExpiresMilli()
+	}
+	return r
 }
 
 // appendItems appends the store item for a position to dst. If the position belongs to a user, it
@@ -127,7 +108,7 @@ func (r *registry) register(ctx context.Context, at slot, p position, isFirst bo
 		return err
 	}
 	r.stats.registered.Add(1)
-	r.markChecked(at, now)
+	r.checked.add(at, now)
 	if isFirst && at.holder.User != "" {
 		return errors.Join(r.limitDevices(ctx, at), r.limitKeys(ctx, at))
 	}
@@ -211,8 +192,7 @@ func (r *registry) remove(ctx context.Context, key string, holders []message.Hol
 	items, now := make([]store.Item, len(holders)), r.cfg.Now()
 	for i, h := range holders {
 		items[i] = store.Item{Set: keySet(key), Name: itemName(h), Version: store.AnyVersion}
-		entry, value := r.fingerprint(slot{key, h}, now)
-		entry.CompareAndSwap(value, 0)
+		r.checked.remove(slot{key, h}, now)
 	}
 	return r.cfg.Store.DeleteItems(ctx, items)
 }

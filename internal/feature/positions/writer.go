@@ -63,7 +63,7 @@ func (w *writer) isChecked(u *update, now time.Time) bool {
 	if u.holder.IsTemporary() {
 		return true // Service.createTemporary has written it, and no limit removes it.
 	}
-	return u.reason == receipt && w.registry.isChecked(u.slot, now)
+	return u.reason == receipt && w.registry.checked.has(u.slot, now)
 }
 
 // lookup returns the position of a slot that has not been written yet, or the zero value.
@@ -77,7 +77,7 @@ func (w *writer) lookup(at slot) position {
 // stored. If the write in progress has such positions, discard returns a channel that is closed
 // when that write has ended. Otherwise it returns nil.
 func (w *writer) discard(r removal) (written <-chan struct{}) {
-	w.registry.generations.counter(cmp.Or(r.User, r.Key)).Add(1)
+	w.registry.checked.removeAllOf(cmp.Or(r.User, r.Key))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	maps.DeleteFunc(w.pending.updates, func(at slot, _ *update) bool { return r.includes(at) })
@@ -259,15 +259,17 @@ func (w *writer) checkAndWrite(ctx context.Context, batch []*update) error {
 	}
 
 	var items []store.Item
+	if len(batch) > 0 && batch[0].reason == receipt {
+		items = make([]store.Item, 0, 2*len(batch)) // A receipt also renews its user's list of keys.
+	}
 	var written, missing []int // indexes in batch
 	now := w.cfg.Now()
 	for i, u := range batch {
-		owned := recordsOf(found[i])
-		stored, isStored := owned[u.holder]
+		stored, isStored := findRecord(found[i], u.holder)
 		switch {
 		case !isStored:
 			missing = append(missing, i)
-		case u.reason == receipt || u.id > stored.id || w.cfg.isStale(u.slot, owned) || w.cfg.isRecentlyErased(u.holder.User):
+		case u.reason == receipt || u.id > stored.id || w.cfg.isStale(u.slot, stored, len(found[i])) || w.cfg.isRecentlyErased(u.holder.User):
 			items = w.registry.appendItems(items, u.slot, stored.merge(u.position), now)
 			written = append(written, i)
 		}
@@ -281,7 +283,7 @@ func (w *writer) checkAndWrite(ctx context.Context, batch []*update) error {
 		}
 	}
 	for _, i := range written {
-		w.registry.markChecked(batch[i].slot, now)
+		w.registry.checked.add(batch[i].slot, now)
 	}
 
 	return parallel.Each(len(missing), maxStoreCalls, func(n int) error {
