@@ -87,7 +87,7 @@ func newGateway(cfg Config) *Gateway {
 	g := &Gateway{cfg: cfg}
 	g.pool = newPool(poolWorkers)
 	if cfg.Backlogs != nil {
-		g.pool = &pool{MaxWorkers: networkWorkers, linger: networkLinger}
+		g.pool = newPool(networkWorkers)
 	}
 	g.limiter = limiter{limits: &g.limits, stats: &g.Stats, log: cfg.Log, refusals: &g.refusals, loops: &g.loops}
 	g.admission = admission{mayServe: cfg.MayServe}

@@ -18,10 +18,9 @@ const (
 	// of 5 ms, one address can make 100,000 calls a second, which is more than Redis can answer.
 	networkWorkers = 768
 
-	// networkLinger is how long an idle worker waits for another job if the store is reached over a
-	// network. Reusing a worker pays off, because growing the stack of a new goroutine costs about
-	// as much as the rest of a read.
-	networkLinger = 100 * time.Millisecond
+	// workerLinger is how long an idle worker waits for another job. Reusing a worker pays off,
+	// because growing the stack of a new goroutine costs about as much as the rest of a read.
+	workerLinger = 100 * time.Millisecond
 )
 
 // pool runs jobs that would block a loop, such as store reads and token checks.
@@ -30,9 +29,7 @@ const (
 //	        └─ postponed ─ one of its jobs has ended ───^
 type pool struct {
 	MaxWorkers int // maximum number of workers; never changed
-	// linger is how long an idle worker waits for another job. It is set before the first job.
-	linger time.Duration
-	wg     sync.WaitGroup
+	wg         sync.WaitGroup
 
 	mu      sync.Mutex
 	jobs    []func() // guarded by mu
@@ -118,17 +115,14 @@ func (p *pool) finishJobOf(from fair.Address) {
 
 // work runs jobs until there are none.
 func (p *pool) work() {
-	var wake chan func()
-	if p.linger > 0 {
-		wake = make(chan func(), 1)
-	}
+	wake := make(chan func(), 1)
 	for job := p.next(wake); job != nil; job = p.next(wake) {
 		job()
 	}
 }
 
-// next returns a worker's next job, or nil if the worker must exit. If no job is queued and the
-// channel "wake" is not nil, next waits for a while to receive a job on that channel.
+// next returns a worker's next job, or nil if the worker must exit. If no job is queued, next
+// waits for a while to receive one on the worker's channel "wake".
 func (p *pool) next(wake chan func()) func() {
 	p.mu.Lock()
 	if len(p.jobs) > 0 {
@@ -139,14 +133,14 @@ func (p *pool) next(wake chan func()) func() {
 		return job
 	}
 	p.jobs = nil
-	if wake == nil || p.stopped {
+	if p.stopped {
 		p.running--
 		p.mu.Unlock()
 		return nil
 	}
 	if !p.reaping {
 		p.reaping = true
-		time.AfterFunc(p.linger, p.stopIdleWorkers)
+		time.AfterFunc(workerLinger, p.stopIdleWorkers)
 	}
 	p.idle = append(p.idle, wake)
 	p.mu.Unlock()

@@ -113,7 +113,7 @@ func isStopped(p *pool) bool {
 func TestIdleWorkersAreReusedAndThenEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := &pool{MaxWorkers: networkWorkers, linger: networkLinger}
+		p := newPool(poolWorkers)
 		ran := 0
 		for range 3 {
 			for range 10 {
@@ -123,7 +123,7 @@ func TestIdleWorkersAreReusedAndThenEnd(t *testing.T) {
 			if n := p.Workers(); n != 1 {
 				t.Errorf("%d workers after jobs in sequence, want 1", n)
 			}
-			time.Sleep(2 * networkLinger)
+			time.Sleep(2 * workerLinger)
 			if n := p.Workers(); n != 0 {
 				t.Errorf("%d workers are left without jobs", n)
 			}

@@ -10,7 +10,8 @@ import (
 
 // The system calls in this file never block, so they are made as raw calls, of which the Go
 // scheduler is not notified. Otherwise the scheduler would take the processor away from an event
-// loop whose system call is about to return.
+// loop whose system call is about to return. An ordinary system call also wakes the runtime's
+// monitor thread, which then polls every 20 µs for a while.
 
 // sendFlags make a send non-blocking and suppress SIGPIPE.
 const sendFlags = unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL
@@ -63,6 +64,22 @@ func Control(epoll, op, fd int, event unix.EpollEvent) error {
 	}
 	return nil
 }
+
+// SetEvent makes a non-blocking eventfd readable.
+func SetEvent(fd int) {
+	count := uint64(1)
+	unix.RawSyscall(unix.SYS_WRITE, uintptr(fd), uintptr(unsafe.Pointer(&count)), unsafe.Sizeof(count))
+}
+
+// ClearEvent undoes all earlier calls of SetEvent.
+func ClearEvent(fd int) {
+	var count uint64
+	unix.RawSyscall(unix.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(&count)), unsafe.Sizeof(count))
+}
+
+// Close closes a socket. The socket must have no positive time in SO_LINGER, with which the call
+// would block.
+func Close(fd int32) { unix.RawSyscall(unix.SYS_CLOSE, uintptr(fd), 0, 0) }
 
 // Accept accepts a connection from a non-blocking listener. It returns a non-blocking socket and
 // the address of its peer. Unlike unix.Accept4, it makes only one system call.
