@@ -268,6 +268,13 @@ func TestHubAgreesWithModel(t *testing.T) {
 				known := append([]int64{0, m.keys[k].newestReceived}, m.keys[k].stored...)
 				m.resume(t, r, rapid.SampledFrom(known).Draw(t, "mid"))
 			},
+			"resume at the end": func(t *rapid.T) {
+				k := key()
+				id := rapid.SampledFrom(append([]int64{0, m.keys[k].newestReceived}, m.keys[k].stored...)).Draw(t, "mid")
+				if _, ok := m.hub.ResumeAtEnd(k, id); ok && id != m.keys[k].last() {
+					t.Fatalf("ResumeAtEnd(%s, %d) has succeeded, but the last ID is %d", k, id, m.keys[k].last())
+				}
+			},
 			"leave": func(t *rapid.T) {
 				if len(m.readers) > 0 {
 					m.removeReader(rapid.IntRange(0, len(m.readers)-1).Draw(t, "reader"))

@@ -70,6 +70,8 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 		if err := h.Load(ctx, key); err != nil {
 			return Page{}, err
 		}
+	} else if first && !h.clock.hasOtherWriters() {
+		defer h.table.unpin(h.table.pin(key))
 	}
 	p, last, err := h.readMissedPage(ctx, key, id, first)
 	if err == nil {
@@ -80,6 +82,25 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 	}
 	h.countPage(&p, first)
 	return p, nil
+}
+
+// ResumeAtEnd returns the first page for a client that already has the key's last stored message,
+// whose ID is given. That page is empty. ResumeAtEnd never calls the store, and reports false if
+// the caller must call Resume instead.
+//
+// It always reports false for a shared store. Such a store can lose data, and other processes can
+// write to it, so the read of a resuming client also checks what the channel knows.
+func (h *Hub) ResumeAtEnd(key string, id int64) (Page, bool) {
+	if h.reader.shared != nil {
+		return Page{}, false
+	}
+	if s := h.table.snapshotOf(key); !s.knowsLast() || s.lastStored != id {
+		return Page{}, false
+	}
+
+	p := newPage(nil, id, id, id, 0)
+	h.countPage(&p, true)
+	return p, true
 }
 
 // readMissedPage reads a page for Resume. It also returns the ID of the last missed message.

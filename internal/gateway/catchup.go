@@ -140,8 +140,7 @@ func (cu *catchUps) Advance(l *loop, c *conn) {
 // subscription contained all missed messages, and nothing was stored between reading them and
 // subscribing.
 func (cu *catchUps) isCurrent(l *loop, r *catchUp) bool {
-	backlogs := l.g.cfg.Backlogs
-	return r.isAnswered && backlogs != nil && backlogs.IsCurrent(l.subs.Set(r.ref).channel.Key(), r.position)
+	return r.isAnswered && l.g.cfg.Keys.IsCurrent(l.subs.Set(r.ref).channel.Key(), r.position)
 }
 
 // skipRead finishes the catch-up r without reading the store, by giving it an empty last page. This

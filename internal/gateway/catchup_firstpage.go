@@ -5,6 +5,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"gopush/internal/channel"
 	"gopush/internal/message"
 )
 
@@ -49,6 +50,12 @@ type firstPage struct {
 	since int64 // the page's value of channel.Page.Since
 	// answered is the last message that the answer contains, or that a filter has removed from it.
 	answered *message.Message
+}
+
+// beginFirstPage records what j needs to know of its first page, apart from the messages.
+func (j *Join) beginFirstPage(page *channel.Page) {
+	j.HasGap = page.Gap || j.AssumeGap
+	j.first = firstPage{isRead: true, isLong: j.first.isLong, start: page.From, upto: page.UpTo, since: page.Since}
 }
 
 func needsFirstPage(j Join) bool { return j.Why == 0 && j.Check && !j.first.isRead }

@@ -42,6 +42,8 @@ type Keys interface {
 	Subscribe(sink channel.SinkID, key string, spare uint32) (c *channel.Channel, ref uint32, startID int64, err error)
 	Unsubscribe(sink channel.SinkID, c *channel.Channel)
 	Resume(ctx context.Context, key string, messageID int64, first bool) (channel.Page, error)
+	ResumeAtEnd(key string, messageID int64) (channel.Page, bool)
+	IsCurrent(key string, messageID int64) bool
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 	Follow(sink channel.SinkID, key string, spare uint32) (c *channel.Channel, ref uint32, last int64, known bool, err error)
 	Unfollow(sink channel.SinkID, c *channel.Channel)
@@ -75,7 +77,6 @@ type Keys interface {
 type Backlogs interface {
 	Info(ctx context.Context, key string) (message.KeyInfo, error)
 	ResumeShort(ctx context.Context, key string, messageID int64, first bool) (channel.Page, error)
-	IsCurrent(key string, messageID int64) bool
 	CheckSoon(key string)
 }
 

@@ -203,7 +203,9 @@
 // counted as lost. Pages and buffered messages are merged by ID.
 //
 // Every gap is reported to the protocol. A protocol that can report gaps only in the answer to a
-// subscription gets the first page before that answer (catchup_firstpage.go).
+// subscription gets the first page before that answer (catchup_firstpage.go). The store is not read
+// again if the key's channel shows that nothing was stored in between. With a local store, a client
+// that has missed nothing needs no read at all while the channel is in memory.
 //
 // Each subscription of a connection resumes separately. They take turns, one page each, while the
 // connection's other keys stay live. The limits on read-ahead and on buffered messages apply to all

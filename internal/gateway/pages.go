@@ -64,6 +64,21 @@ func sizeOf(messages []message.Message) int {
 	return size
 }
 
+// SkipEmptyPages completes the first page of each Join whose client is known to have missed nothing.
+// Unlike the other methods, it does not block. Most clients that reconnect have missed nothing, so
+// they need no read and no worker.
+func (pr *pageReader) SkipEmptyPages(joins []Join) {
+	for i := range joins {
+		j := &joins[i]
+		if !needsFirstPage(*j) || pr.IsCache(j.Key) {
+			continue
+		}
+		if page, ok := pr.cfg.Keys.ResumeAtEnd(j.Key, j.After); ok {
+			j.beginFirstPage(&page)
+		}
+	}
+}
+
 // ReadFirstPages reads the first page for each Join that needs one. The caller has reserved memory
 // for one read. If more memory is free, several pages are read concurrently. It keeps only the
 // pages that fit into an answer with the given room, in bytes.
@@ -104,8 +119,7 @@ func (pr *pageReader) readFirstPage(from fair.Address, j *Join, room *atomic.Int
 		return
 	}
 
-	j.HasGap = page.Gap || j.AssumeGap
-	j.first = firstPage{isRead: true, isLong: j.first.isLong, start: page.From, upto: page.UpTo, since: page.Since}
+	j.beginFirstPage(&page)
 	if len(page.Messages) == 0 {
 		return
 	}

@@ -73,6 +73,7 @@ func (ss *subscriptions) Advance(l *loop, c *conn, joins []Join) {
 	}
 
 	// 6. Read the first page of missed messages, if the answer must contain it.
+	l.g.pages.SkipEmptyPages(joins)
 	if slices.ContainsFunc(joins, needsFirstPage) {
 		l.catchUp.ReadFirstPages(l, c, joins)
 		return
