@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"gopush/tools/generated"
 	"io"
 	"os"
 	"path/filepath"
@@ -9,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"gopush/tools/generated"
 )
 
 // newRepository returns a directory with a page that has the marks, and a fake gopush that prints
