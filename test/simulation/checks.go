@@ -50,6 +50,7 @@ func (k *key) checkWithoutPush() {
 		k.expectDelivery(repairTime, anyPush)
 	} else {
 		k.expectDelivery(recoveryTime, isAcknowledged) // A push with an unknown outcome may wait.
+		w.counts.delayed += k.countDelayed()
 	}
 
 	w.expect(k.name, recoveryTime, k.checkEvents)
@@ -58,7 +59,20 @@ func (k *key) checkWithoutPush() {
 	}
 }
 
-// checkWithPush pushes once more, which reveals skipped messages, and checks the key's history.
+// countDelayed returns how many deliveries wait for the next push, although their own push was
+// acknowledged, because the exception for deploys allows that.
+func (k *key) countDelayed() (n int) {
+	for _, s := range k.subscribers {
+		for _, p := range k.ledger.Pushes {
+			if p.IsAcknowledged && k.world.exception.needsSafetyNet(p) && s.mustBeServed() && s.view.Awaits(p) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// checkWithPush pushes once more, which reveals skipped messages.
 func (k *key) checkWithPush() {
 	w := k.world
 	last := k.push(maxAttempts)
@@ -66,12 +80,17 @@ func (k *key) checkWithPush() {
 		w.report(k.name, errors.New("outage: pushes still fail"))
 	}
 	k.expectDelivery(recoveryTime, anyPush)
-	k.checkUnstored()
-	w.report(k.name, k.ledger.Check())
-	w.counts.excused += k.ledger.CountExcused()
+}
+
+// checkHistory checks all that the key's clients have received.
+func (k *key) checkHistory() {
+	k.world.report(k.name, k.ledger.Check())
+	k.world.counts.excused += k.ledger.CountExcused()
 }
 
 // checkUnstored checks that an unstored message reaches the subscribers, now that nothing fails.
+// Call it when checkWithPush has finished for all keys. A push that reveals a gap disconnects the
+// key's clients, and they are then offline for their other keys, too.
 func (k *key) checkUnstored() {
 	owed := slices.DeleteFunc(slices.Clone(k.subscribers), func(s *subscriber) bool {
 		return !s.mustBeServed() || !s.isSubscribed || s.protocol == client.Redis

@@ -20,7 +20,7 @@ const (
 	returnTime = 4 * time.Second
 	// maxStartLead is how far the start of a subscription may be ahead of the time: the ID limit of
 	// the previous instance, and the error of its clock.
-	maxStartLead = 11 * time.Second
+	maxStartLead = 16 * time.Second
 )
 
 // deployException applies the exception for deploys in docs/reference/guarantees.md. It needs all

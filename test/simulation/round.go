@@ -67,6 +67,8 @@ func (w *world) playRound(number int) {
 	w.expect(trace.NodeLog, recoveryTime, w.checkReady)
 	r.forEachKey((*key).checkWithoutPush)
 	r.forEachKey((*key).checkWithPush)
+	r.forEachKey((*key).checkUnstored)
+	r.forEachKey((*key).checkHistory)
 	for _, k := range r.keys {
 		for _, s := range k.subscribers {
 			s.leave()

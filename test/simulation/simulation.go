@@ -53,7 +53,7 @@ type world struct {
 	backend   *backend
 	exception *deployException
 
-	counts    struct{ faults, traps, pushes, deliveries, gaps, positions, bans, events, excused int }
+	counts    struct{ faults, traps, pushes, deliveries, gaps, positions, bans, events, excused, delayed int }
 	violation error // the first one
 }
 

@@ -38,6 +38,7 @@ type traps struct {
 	writer     *process      // the last to claim the key or append to it, and so probably its owner
 	holdUntil  time.Duration // the next append is held up if it arrives before this time
 	heldAppend *time.Timer   // releases an append that a read may release earlier; may be nil
+	awaited    database.Step // the kind of read that releases that append
 }
 
 func (r *round) startAiming() {
@@ -51,13 +52,14 @@ func (r *round) startAiming() {
 // setTraps chooses the traps of a new key. Half of the keys get none, so that they stay quiet.
 func (r *round) setTraps(k *key) *traps {
 	t := &traps{round: r, key: k, calls: map[database.Step]int{}}
+	t.awaited = kernel.Pick(database.ReadApplied, database.PageApplied, database.PageApplied)
 	for range kernel.Pick(0, 0, 0, 1, 2, 3) {
 		if kernel.OneIn(7) {
 			t.subscriptions++
 			continue
 		}
 		t.calls[kernel.Pick(database.AppendSent, database.AppendSent, database.AppendApplied, database.ClaimSent,
-			database.ReadApplied, database.ReadApplied, database.ReadApplied)]++
+			database.ReadApplied, database.PageApplied, database.PageApplied)]++
 	}
 	return t
 }
@@ -69,7 +71,7 @@ func (t *traps) holdCall(caller *process, step database.Step) <-chan time.Time {
 		t.writer = caller
 	}
 	switch {
-	case step == database.ReadApplied && t.releaseAppend(caller):
+	case step == t.awaited && t.releaseAppend(caller):
 		return time.After(kernel.Between(20*time.Millisecond, storeTimeout/2))
 	case step == database.AppendSent && kernel.Elapsed() < t.holdUntil:
 		t.key.tracef("trap: %s for %v, until another node reads", step, caller)
@@ -78,7 +80,7 @@ func (t *traps) holdCall(caller *process, step database.Step) <-chan time.Time {
 	}
 
 	r := t.round
-	isSkipped := kernel.OneIn(2) || step == database.ReadApplied && kernel.OneIn(2) // Reads are frequent.
+	isSkipped := kernel.OneIn(2) || step == database.ReadApplied && kernel.OneIn(2) // These are frequent.
 	if !r.isAiming || t.calls[step] == 0 || isSkipped {
 		return nil
 	}
@@ -104,7 +106,7 @@ func (t *traps) holdCall(caller *process, step database.Step) <-chan time.Time {
 // releaseAppend is called when the store has applied a read. It may let a held append of another
 // process go on, and reports whether it did.
 func (t *traps) releaseAppend(reader *process) bool {
-	if t.heldAppend == nil || reader == t.writer || kernel.OneIn(2) || !t.heldAppend.Stop() {
+	if t.heldAppend == nil || reader == t.writer || !t.heldAppend.Stop() {
 		return false
 	}
 	t.key.tracef("trap: the append follows a read of %v", reader)

@@ -38,7 +38,7 @@ func (c *conn) ClaimKey(ctx context.Context, key string, owner store.Owner) (sto
 
 func (c *conn) InfoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
 	return batch(ctx, c, keyRead, keys, func(ctx context.Context, keys []string) []store.Result[store.Info] {
-		defer c.holdRead(keys...)
+		defer c.holdKeys(ReadApplied, keys...)
 		results := c.Shared.InfoBatch(ctx, keys)
 		for i, r := range results {
 			c.server.observer.OnRead(c.host, "Info", keys[i], r.Value.Last, r.Err)
@@ -62,7 +62,7 @@ func (c *conn) ClaimKeyBatch(ctx context.Context, claims []store.KeyClaim) []sto
 
 func (c *conn) BacklogBatch(ctx context.Context, queries []store.BacklogQuery) []store.Result[store.Backlog] {
 	return batch(ctx, c, keyRead, queries, func(ctx context.Context, queries []store.BacklogQuery) []store.Result[store.Backlog] {
-		defer hold(c, ReadApplied, queries, func(q store.BacklogQuery) string { return q.Key })
+		defer hold(c, PageApplied, queries, func(q store.BacklogQuery) string { return q.Key })
 		results := c.Shared.BacklogBatch(ctx, queries)
 		for i, r := range results {
 			c.server.observer.OnRead(c.host, "Backlog", queries[i].Key, r.Value.Last, r.Err)
@@ -85,14 +85,14 @@ func (c *conn) ReadMarks(ctx context.Context, queries []store.MarkQuery) []store
 
 func (c *conn) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	return call(ctx, c, keyRead, func(ctx context.Context) ([]message.Message, error) {
-		defer c.holdRead(key)
+		defer c.holdKeys(PageApplied, key)
 		return c.Shared.Range(ctx, key, from, to, reverse, limit, maxBytes)
 	})
 }
 
 func (c *conn) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
 	return call(ctx, c, keyRead, func(ctx context.Context) ([]message.Message, error) {
-		defer c.holdRead(key)
+		defer c.holdKeys(PageApplied, key)
 		return c.Shared.RangeDurable(ctx, key, from, maxBytes)
 	})
 }

@@ -146,7 +146,7 @@ func hold[Q any](c *conn, step Step, queries []Q, keyOf func(Q) string) {
 	}
 }
 
-// holdRead pauses a read of the keys after it was applied.
-func (c *conn) holdRead(keys ...string) {
-	hold(c, ReadApplied, keys, func(key string) string { return key })
+// holdKeys is like hold, for a call whose queries are keys.
+func (c *conn) holdKeys(step Step, keys ...string) {
+	hold(c, step, keys, func(key string) string { return key })
 }

@@ -37,7 +37,8 @@ const (
 	AppendSent    Step = "an append is on its way"
 	AppendApplied Step = "the answer to an append is on its way"
 	ClaimSent     Step = "a claim is on its way"
-	ReadApplied   Step = "the answer to a read is on its way"
+	ReadApplied   Step = "the key's last ID is on its way"
+	PageApplied   Step = "a page of messages is on its way"
 )
 
 // A Server has the data of the store.
