@@ -54,7 +54,8 @@ type Page struct {
 	From int64
 	// Since is a message ID: the store knows of every message of the key after that ID
 	// (store.Info.Since). For lower IDs, the store cannot tell whether messages are missing. Since
-	// increases when the store loses its record of the key, for example by eviction.
+	// increases when the store loses its record of the key, for example by eviction. It is
+	// math.MaxInt64 if the store was not read, so that the next page's Since is no increase.
 	Since int64
 }
 
@@ -98,7 +99,7 @@ func (h *Hub) ResumeAtEnd(key string, id int64) (Page, bool) {
 		return Page{}, false
 	}
 
-	p := newPage(nil, id, id, id, 0)
+	p := newPage(nil, id, id, id, math.MaxInt64)
 	h.countPage(&p, true)
 	return p, true
 }

@@ -1,11 +1,17 @@
 package channel_test
 
 import (
+	"context"
+	"errors"
+	"math"
 	"reflect"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -24,7 +30,7 @@ func TestResumeLeavesTheLastIDInTheChannel(t *testing.T) {
 	if err != nil || !h.IsCurrent("k", last) {
 		t.Fatalf("Resume has returned the error %v, and IsCurrent is %v; want nil and true", err, h.IsCurrent("k", last))
 	}
-	want.Since = 0 // Only the store knows this ID.
+	want.Since = math.MaxInt64 // Only the store knows this ID.
 	if got, ok := h.ResumeAtEnd("k", last); !ok || !reflect.DeepEqual(got, want) {
 		t.Errorf("ResumeAtEnd = %+v, %v, want %+v, true", got, ok, want)
 	}
@@ -42,4 +48,51 @@ func TestResumeAlwaysReadsASharedStore(t *testing.T) {
 	if _, ok := h.ResumeAtEnd("k", last); ok || !h.IsCurrent("k", last) {
 		t.Errorf("ResumeAtEnd reports %v, and IsCurrent %v; want false and true", ok, h.IsCurrent("k", last))
 	}
+}
+
+// stalledDisk is a local store whose appends wait until the channel "resumed" is closed, while
+// isStalled is set.
+type stalledDisk struct {
+	store.Store
+	isStalled atomic.Bool
+	resumed   chan struct{}
+}
+
+func (s *stalledDisk) Append(ctx context.Context, entries []store.Entry) []error {
+	if s.isStalled.Load() {
+		<-s.resumed
+	}
+	return s.Store.Append(context.WithoutCancel(ctx), entries)
+}
+
+// A resume caches the key's last ID while an append hangs, and the append then succeeds. A client
+// that is answered from the outdated channel must still get the message, or be disconnected.
+func TestResumeAtEndDoesNotHideALateAppend(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &stalledDisk{Store: memory.New(memory.Config{}), resumed: make(chan struct{})}
+		h, sinks := openHub(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Second })
+		go h.RunSafetyNet(t.Context(), func() int { return 1 })
+		time.Sleep(time.Second) // The message must be younger than the store.
+		s.isStalled.Store(true)
+		if r := publish(t, h, push("k", "late", time.Hour))[0]; !errors.Is(r.Err, store.ErrUnknown) {
+			t.Fatalf("the push returned %v, want ErrUnknown", r.Err)
+		}
+		synctest.Wait()
+		checkResumeIsEmpty(t, h, 0)
+		close(s.resumed)
+		synctest.Wait()
+
+		if _, ok := h.ResumeAtEnd("k", 0); !ok {
+			return // The client reads the store, which has the message.
+		}
+		c, _, _ := subscribe(t, h, sinks[0], "k", 1)
+		began := time.Now()
+		for textOf(sinks[0].postedTo(c)) != "late" && h.Stats.GapDisconnects.Load() == 0 {
+			if time.Since(began) > time.Minute {
+				t.Fatal("the client has not got the late message")
+			}
+			time.Sleep(time.Second)
+		}
+	})
 }
