@@ -14,13 +14,14 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
 // model runs a hub, and tracks the messages that each of its readers must get, across restarts.
 type model struct {
 	clock *fakeClock
-	store *memory.Store
+	store store.Store
 	hub   *channel.Hub
 	sink  *sink
 	stop  func()
@@ -61,7 +62,7 @@ type modelReader struct {
 }
 
 func (m *model) open(t *rapid.T) {
-	h, err := channel.Open(context.Background(), channel.Config{Store: share(m.store), Node: "n", StoreTimeout: longStoreTimeout, Now: m.clock.now})
+	h, err := channel.Open(context.Background(), channel.Config{Store: m.store, Node: "n", StoreTimeout: longStoreTimeout, Now: m.clock.now})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -239,6 +240,9 @@ func TestHubAgreesWithModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{clock: newClock(), store: memory.New(memory.Config{MaxStoredPerKey: math.MaxInt32}), keys: make(map[string]*modelKey)}
+		if rapid.Bool().Draw(t, "shared") {
+			m.store = share(m.store)
+		}
 		names := make([]string, 3)
 		for i := range names {
 			names[i] = fmt.Sprint("k", i)
