@@ -604,7 +604,9 @@ func TestResumeReportsGaps(t *testing.T) {
 	if _, err := h.Delete(t.Context(), "k", ids[4]); err != nil {
 		t.Fatal(err)
 	}
-	check("the last was deleted, one is left", resume(ids[2]), 1, true, ids[3])
+	if p := resume(ids[2]); len(p.Messages) != 1 || p.Gap || !p.LacksLast || p.Last {
+		t.Errorf("the last was deleted, one is left: %+v; want that message, LacksLast and a further page", p)
+	}
 	check("the last was deleted, nothing is left", resume(ids[3]), 0, true, ids[4])
 	if p, err := h.Resume(t.Context(), "other", 4, true); err != nil || !p.Gap {
 		t.Errorf("an unknown key, from before the store was made: %+v, %v; want a gap", p, err)

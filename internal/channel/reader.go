@@ -48,7 +48,13 @@ type Page struct {
 	// Last means that this is the final page: no stored message up to the ID UpTo remains to be
 	// read.
 	Last bool
-	Gap  bool // some messages after the ID from which the client resumes no longer exist
+	// Gap means that some messages after the ID from which the client resumes no longer exist. They
+	// precede the messages of the page.
+	Gap bool
+	// LacksLast means that the last of the missed messages no longer exists. It is set only on a
+	// first page with messages, for protocols that must report all gaps at the start. A later page
+	// has Gap for that message.
+	LacksLast bool
 	// From is valid only if Gap is true. It is the ID of the oldest missed message that still
 	// exists or, if none exists, the key's last stored ID.
 	From int64
@@ -58,6 +64,9 @@ type Page struct {
 	// math.MaxInt64 if the store was not read, so that the next page's Since is no increase.
 	Since int64
 }
+
+// HasGap reports whether messages are known to be missing, before the page or after it.
+func (p Page) HasGap() bool { return p.Gap || p.LacksLast }
 
 // Resume returns one page of the key's stored messages that come after the given ID. The caller
 // subscribes first. It then calls Resume repeatedly, passing the last ID of the previous page,
@@ -302,11 +311,11 @@ func (r *reader) lastLoss(ctx context.Context) int64 {
 	return r.shared.Created()
 }
 
-// findGap sets p.Gap if the client that resumes after the given ID has missed messages that no
-// longer exist. p is the first page that the client gets. findGap checks only the oldest and the
-// newest missed messages. The gateway finds the gaps between them, from each message's Prev. The
-// argument "last" is the key's last stored ID. The argument "since" is an ID, too: the store knows
-// of every message of the key after that ID.
+// findGap sets p.Gap or p.LacksLast if the client that resumes after the given ID has missed
+// messages that no longer exist. p is the first page that the client gets. findGap checks only the
+// oldest and the newest missed messages. The gateway finds the gaps between them, from each
+// message's Prev. The argument "last" is the key's last stored ID. The argument "since" is an ID,
+// too: the store knows of every message of the key after that ID.
 func (r *reader) findGap(ctx context.Context, key string, id, last, since int64, p *Page) error {
 	switch {
 	case id > 0 && id < since && id != last:
@@ -318,8 +327,7 @@ func (r *reader) findGap(ctx context.Context, key string, id, last, since int64,
 		if err != nil {
 			return err
 		}
-		p.Gap = len(newest) == 0 || newest[0].ID < last
-		p.Last = len(newest) == 0 || newest[0].ID <= p.Messages[len(p.Messages)-1].ID
+		p.LacksLast = len(newest) == 0 || newest[0].ID < last
 	}
 	return nil
 }

@@ -467,7 +467,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	a.pushAgo(t, "k", "2", 30*time.Second)
 	c := b.subscribe(t, "k") // node "b" does not receive messages from the key's owner yet
 	page, err := b.Resume(t.Context(), "k", first.ID, true)
-	if err != nil || page.Gap || !page.Last {
+	if err != nil || page.HasGap() || !page.Last {
 		t.Fatalf("page %+v, %v", page, err)
 	}
 	a.push(t, "k", "3", time.Minute)
@@ -495,7 +495,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, id, true)
-	if err != nil || !page.Gap || page.From != last || !page.Last {
+	if err != nil || !page.HasGap() || page.From != last || !page.Last {
 		t.Errorf("at %s: page %+v, %v; want a gap up to %d", m.name, page, err, last)
 	}
 }

@@ -270,7 +270,7 @@ func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 		t.Fatal(r.Err, err)
 	}
 	b.BeginFeed("k", 0)
-	if page := resume(); !page.Gap {
+	if page := resume(); !page.HasGap() {
 		t.Errorf("resumed after 0: %+v; message %d was deleted, want a gap", page, r.ID)
 	}
 }

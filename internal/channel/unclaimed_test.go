@@ -74,7 +74,7 @@ func TestPushToUnknownKeyTakesOneRoundTrip(t *testing.T) {
 			t.Errorf("the push made %d calls of the store, want 1", calls)
 		}
 		page, err := h.Resume(t.Context(), "k", 0, true)
-		if err != nil || page.Gap || textOf(page.Messages) != "12" || page.Messages[1].Prev != first {
+		if err != nil || page.HasGap() || textOf(page.Messages) != "12" || page.Messages[1].Prev != first {
 			t.Errorf("Resume = %+v, %v, want both messages, the second with prev %d", page, err, first)
 		}
 	})

@@ -54,7 +54,7 @@ type firstPage struct {
 
 // beginFirstPage records what j needs to know of its first page, apart from the messages.
 func (j *Join) beginFirstPage(page *channel.Page) {
-	j.HasGap = page.Gap || j.AssumeGap
+	j.HasGap = page.HasGap() || j.AssumeGap
 	j.first = firstPage{isRead: true, isLong: j.first.isLong, start: page.From, upto: page.UpTo, since: page.Since}
 }
 

@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -76,5 +77,41 @@ func TestGapNoticeStandsWhereTheGapIs(t *testing.T) {
 			}
 			wantTexts(t, "the client", got, strings.Fields(want)...)
 		})
+	}
+}
+
+func TestGapNoticeFollowsTheMessagesBeforeADeletedLastMessage(t *testing.T) {
+	t.Parallel()
+	// The larger messages need several pages.
+	for _, size := range []int{1, 40 << 10} {
+		backend := memory.New(memory.Config{})
+		g := startWithStore(t, gateway.EngineNet, backend, nil)
+		position := g.push(t, "k", `"received"`, time.Hour).ID
+		for _, letter := range []string{"a", "b", "c"} {
+			g.push(t, "k", `"`+strings.Repeat(letter, size)+`"`, time.Hour)
+		}
+		if _, err := backend.Delete(t.Context(), "k", g.push(t, "k", `"deleted"`, time.Hour).ID); err != nil {
+			t.Fatal(err)
+		}
+
+		d, err := subscribe(g.addr, "k", position)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer d.Close()
+		var got []string
+		for !slices.Contains(got, "n") {
+			_, _, text, hasGap, err := d.next()
+			if err != nil {
+				t.Fatalf("after %q: %v", got, err)
+			}
+			if hasGap {
+				got = append(got, "gap")
+			}
+			if got = append(got, text[:1]); text[0] == 'c' {
+				g.push(t, "k", `"new"`, time.Hour)
+			}
+		}
+		wantTexts(t, "the client", got, "a", "b", "c", "gap", "n")
 	}
 }

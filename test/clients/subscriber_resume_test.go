@@ -183,8 +183,8 @@ func TestResumeReportsDeletedMessages(t *testing.T) {
 			testkit.ExpectResumed(t, resume("part", ids[1]), ids[1], ids[2:]...)
 
 			r = resume("newest", 0)
-			r.ExpectText(fmt.Sprintf("+g %d\r\n", newest[0]))
 			testkit.ExpectResumed(t, r, 0, newest[0])
+			expectOnlyGap(t, n, r, "newest", newest[1])
 			expectOnlyGap(t, n, resume("newest", newest[0]), "newest", newest[1])
 
 			expectOnlyGap(t, n, resume("all", 0), "all", all[2])

@@ -104,7 +104,7 @@ func TestResumeEndsAlthoughEveryReadIsOvertaken(t *testing.T) {
 	replace()
 	page, err := f.hub.Resume(t.Context(), f.key, 0, true)
 	f.must(err)
-	if page.Gap || !page.Last || len(page.Messages) != 1 {
+	if page.HasGap() || !page.Last || len(page.Messages) != 1 {
 		t.Errorf("the page is %+v, want one version and no gap", page)
 	}
 }
@@ -116,7 +116,7 @@ func TestReplacingDuringAResumeCausesNoGap(t *testing.T) {
 		s.beforeRange = func() { current = f.push(&message.Meta{Name: "a"}) }
 		page, err := f.hub.Resume(t.Context(), f.key, after, true)
 		f.must(err)
-		if page.Gap || len(page.Messages) != 1 || page.Messages[0].ID != current || page.Messages[0].Prev != after {
+		if page.HasGap() || len(page.Messages) != 1 || page.Messages[0].ID != current || page.Messages[0].Prev != after {
 			t.Errorf("the page is %+v, want only the message %d, directly after %d", page, current, after)
 		}
 	})
@@ -169,7 +169,7 @@ func TestResumeSkipsManyVersionsInFewReads(t *testing.T) {
 		}
 		page, err := f.hub.Resume(t.Context(), f.key, 0, true)
 		f.must(err)
-		if page.Gap || len(page.Messages) != 3 || f.store.calls-calls > maxReads {
+		if page.HasGap() || len(page.Messages) != 3 || f.store.calls-calls > maxReads {
 			t.Errorf("the page is %+v after %d reads, want three messages after one read of each kind", page, f.store.calls-calls)
 		}
 	})

@@ -331,7 +331,7 @@ func (w *writer) resume() {
 	began := w.ticks.Add(1)
 	for after := int64(0); ; {
 		page, err := w.hub.Resume(w.t.Context(), w.key, after, after == 0)
-		hasGap := page.Gap || message.HasGap(page.Messages, after)
+		hasGap := page.HasGap() || message.HasGap(page.Messages, after)
 		if err != nil || hasGap || page.Last {
 			w.record(began, resumed{hasGap}, err)
 			return
