@@ -38,6 +38,7 @@ type process struct {
 	hasStarted bool
 	isLeaving  bool // a fault is ending or replacing the process
 	silence    silence
+	comeback   *comeback // nil unless the process has returned from a silence
 }
 
 func (p *process) String() string { return fmt.Sprintf("%s@%d", p.name, p.host) }

@@ -39,9 +39,14 @@ type deployException struct {
 	// bansUntil is like until, but only for an instance that was cut off when its successor started.
 	bansUntil time.Duration
 
-	unnoticed map[*ledger.Push]network.Host // the pushes that meet the first two conditions
+	unnoticed     map[*ledger.Push]network.Host // the pushes that meet the first two conditions
+	afterComeback map[*ledger.Push]*comeback    // the pushes that an instance stored after its return
 
 	endedCutOff []network.Host // the hosts of the instances that ended while they were cut off
+}
+
+func newDeployException(w *world) *deployException {
+	return &deployException{world: w, unnoticed: map[*ledger.Push]network.Host{}, afterComeback: map[*ledger.Push]*comeback{}}
 }
 
 type storedPush struct {
@@ -57,6 +62,14 @@ type silence struct {
 	hadStart   bool // another process was starting
 }
 
+// A comeback is the return of an instance that was frozen or cut off.
+type comeback struct {
+	at time.Duration
+	// isUnnoticed means that the instance has ended, and that the other instance had not written
+	// its lease since the return. An instance looks for others only before that write.
+	isUnnoticed bool
+}
+
 // hasMissedStart reports whether the process was cut off when another one started.
 func (s silence) hasMissedStart() bool { return s.hadStart && kernel.Elapsed()-s.began > maxPause }
 
@@ -69,6 +82,10 @@ func (e *deployException) noteStart(p *process) {
 }
 
 func (e *deployException) noteEnd(p *process) {
+	if c := p.comeback; c != nil {
+		isUnaware := func(other *process) bool { return other != p && other.silence.began < c.at }
+		c.isUnnoticed = slices.ContainsFunc(e.world.cluster.processes, isUnaware)
+	}
 	wasCutOff := e.endSilence(p)
 	if wasCutOff {
 		e.endedCutOff = append(e.endedCutOff, p.host)
@@ -96,6 +113,12 @@ func (e *deployException) endSilence(p *process) bool {
 	}
 
 	e.world.trace.Printf(trace.Cluster, "%v was silent for %v, so new clients may miss messages", p, length)
+	p.comeback = &comeback{at: now}
+	for _, stored := range e.recent {
+		if stored.from == p.host && stored.at >= now-returnTime {
+			e.afterComeback[stored.Push] = p.comeback // The write has overtaken that of the lease.
+		}
+	}
 	e.until = now + returnTime
 	if s.hasMissedStart() {
 		e.bansUntil = e.until
@@ -105,6 +128,9 @@ func (e *deployException) endSilence(p *process) bool {
 }
 
 func (e *deployException) noteStored(from network.Host, p *ledger.Push) {
+	if writer := e.world.cluster.on(from); writer != nil && writer.comeback != nil {
+		e.afterComeback[p] = writer.comeback
+	}
 	if slices.Contains(e.endedCutOff, from) {
 		e.unnoticed[p] = from
 		return
@@ -148,5 +174,6 @@ func (e *deployException) mayMissBan(began time.Duration) bool {
 // could notice its return. The message must still arrive, but only the safety net looks for it.
 func (e *deployException) needsSafetyNet(p *ledger.Push) bool {
 	from, isUnnoticed := e.unnoticed[p]
-	return isUnnoticed && slices.Contains(e.endedCutOff, from)
+	c := e.afterComeback[p]
+	return isUnnoticed && slices.Contains(e.endedCutOff, from) || c != nil && c.isUnnoticed
 }

@@ -28,7 +28,6 @@ import (
 
 	"gopush/test/simulation/database"
 	"gopush/test/simulation/kernel"
-	"gopush/test/simulation/ledger"
 	"gopush/test/simulation/network"
 	"gopush/test/simulation/trace"
 )
@@ -73,7 +72,7 @@ func Run(o Options) (summary string, err error) {
 	w.database = database.NewServer(w.network, w.observer)
 	w.cluster = &cluster{world: w}
 	w.backend = newBackend(w)
-	w.exception = &deployException{world: w, unnoticed: map[*ledger.Push]network.Host{}}
+	w.exception = newDeployException(w)
 
 	for range s.nodes {
 		w.cluster.add("")
