@@ -47,8 +47,13 @@ bench-release: build bin/gopush-release bin/peers ## Compare the main loads with
 bench-app: build bin/gopush-release bin/appload ## Measure the load of an app with inboxes, beside the last release and a table in PostgreSQL; ARGS selects stores, loads and sizes (see bin/appload -h)
 	bin/appload -gopush bin/gopush-release,bin/gopush $(ARGS)
 
-bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, as in the README (about 2 minutes)
-	bin/appload -stores pebble -peers centrifuge,nchan,mosquitto -in-flight 16 -rows 'broadcast|private|reconnect' $(ARGS) compare:3000:5
+# There are two comparisons, because one process cannot hold the clients of all servers. Each writes
+# its tables into the benchmarks' pages, unless ARGS changes what is measured.
+COMPARE_TLS = bin/appload -stores pebble -in-flight 16 -rows 'broadcast|message|reconnect|heartbeat|receipt'
+
+bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, and write the tables (about 8 minutes)
+	$(COMPARE_TLS) -servers gopush,gopush-memory,mosquitto-qos1,gopush-unstored,mosquitto $(or $(ARGS),-table tls-mosquitto) compare:3000:5
+	$(COMPARE_TLS) -servers gopush,gopush-plain,centrifuge,nchan $(or $(ARGS),-table tls-web) compare:3000:5
 
 bench-render: bin/peers ## Write the tables and plots of the benchmarks from bench/results
 	bin/peers render

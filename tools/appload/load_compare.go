@@ -167,7 +167,7 @@ func (c *comparison) measureFirstReceipts(clients int) {
 
 // measureReturn measures a node that knows none of the stored positions of its clients.
 func (c *comparison) measureReturn(name string, node *subject) {
-	if !c.rows.MatchString(name) || c.table != "" {
+	if !c.rows.MatchString(name) {
 		return
 	}
 

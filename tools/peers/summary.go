@@ -18,6 +18,9 @@ type summaryRow struct {
 	competitors []subject
 }
 
+// withoutElectric keeps the rows about Durable Streams from suggesting a lead over all servers.
+const withoutElectric = " (the strongest rival, Electric's server, was not measured)"
+
 func summaryRows() []summaryRow {
 	sdk, streams := []subject{centrifugeLibrary}, []subject{redisStreams}
 	return []summaryRow{
@@ -26,8 +29,8 @@ func summaryRows() []summaryRow {
 		{"Broadcast to Centrifuge clients", "centrifuge-1", cpuPerDelivery, gopushSDK, sdk},
 		{"Deltas of a 4 kB document", "deltas", cpuPerDelivery, gopush, sdk},
 		{"Deltas of a 4 kB document", "deltas", bytesPerDelivery, gopush, sdk},
-		{"Durable Streams, 500 streams with live readers", "streams-appends", appendRate, gopush, durableServers()},
-		{"Durable Streams, reading from the start", "streams-read", longReadTime, gopush, durableServers()},
+		{"Durable Streams, 500 streams with live readers" + withoutElectric, "streams-appends", appendRate, gopush, durableServers()},
+		{"Durable Streams, reading from the start" + withoutElectric, "streams-read", longReadTime, gopush, durableServers()},
 		{"Idle TCP connection", idleID, bytesPerConnection, gopushTCP, brokers()},
 		{"Connect and subscribe", "connect", cpuPerConnection, gopushTCP, brokers()},
 		{"Private messages from HTTP to WebSocket", "unicast-http", messageRate, gopushWS, []subject{nchan}},
@@ -51,7 +54,7 @@ func summaryRows() []summaryRow {
 // summary returns the table with which the page begins.
 func summary(outcomes map[string]*workloadResult) string {
 	var b strings.Builder
-	writeHeader(&b, []string{"Load", "Figure", "gopush", "Best other server", "Ratio", "Better"})
+	writeHeader(&b, []string{"Workload", "Figure", "gopush", "Best measured rival", "Ratio", "Better"})
 	previous := ""
 	for _, h := range summaryRows() {
 		title := h.title

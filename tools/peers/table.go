@@ -13,7 +13,7 @@ func (s *section) table(outcomes map[string]*workloadResult) string {
 	if len(s.workloads) == 1 {
 		first = 1
 	}
-	titles := []string{"Load", cmp.Or(s.column, "Server")}
+	titles := []string{"Workload", cmp.Or(s.column, "Server")}
 	for i, m := range s.metrics {
 		titles = append(titles, m.title)
 		if i == 0 && s.base.id != "" {
