@@ -53,8 +53,15 @@ func (r *rig) startAPNs() {
 func (r *rig) clientTLS() *tls.Config {
 	roots := x509.NewCertPool()
 	roots.AddCert(r.apns.Certificate())
-	return &tls.Config{RootCAs: roots}
+	return &tls.Config{RootCAs: roots, ClientSessionCache: noSessions{}}
 }
+
+// noSessions makes a client accept session tickets, as a browser does, but never use one. Go's
+// servers issue no tickets to a client without a cache, so only OpenSSL would pay for them.
+type noSessions struct{}
+
+func (noSessions) Get(string) (*tls.ClientSessionState, bool) { return nil, false }
+func (noSessions) Put(string, *tls.ClientSessionState)        {}
 
 // createCertificate writes cert.pem and key.pem, which the mock and the nodes share.
 func (r *rig) createCertificate() []tls.Certificate {

@@ -51,7 +51,7 @@ type operation struct {
 // a shared inbox, and to a shared key without receipts.
 func runCompare(r *rig, clients, rounds int) {
 	c := &comparison{rig: r, rounds: max(rounds, 1), news: "news:" + r.prefix, live: livePrefix + r.prefix}
-	c.resident = newResult("Highest resident memory (MB)")
+	c.resident = newResult("Highest resident memory, apart from the program file (MB)")
 	c.resident.showsHighest = true
 	for name := range strings.SplitSeq(r.servers, ",") {
 		c.subjects = append(c.subjects, r.startSubject(name))
