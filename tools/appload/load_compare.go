@@ -22,6 +22,9 @@ const (
 	livePrefix = "live:"
 )
 
+// These rows need a restart of the node, so they follow the others.
+const firstReceiptRow, resumeRow, subscribeRow = "first receipt", "resume after a restart", "subscribe after a restart"
+
 // A comparison lets servers take short turns with the same operations, so that they share the
 // machine's changes of speed.
 type comparison struct {
@@ -53,6 +56,13 @@ func runCompare(r *rig, clients, rounds int) {
 	c := &comparison{rig: r, rounds: max(rounds, 1), news: "news:" + r.prefix, live: livePrefix + r.prefix}
 	c.resident = newResult("Highest resident memory, apart from the program file (MB)")
 	c.resident.showsHighest = true
+	isSelected := func(op operation) bool { return r.rows.MatchString(op.name) }
+	laterRows := []string{firstReceiptRow, resumeRow, subscribeRow}
+	if !slices.ContainsFunc(c.operations(clients), isSelected) && !slices.ContainsFunc(laterRows, r.rows.MatchString) {
+		r.fail(fmt.Errorf("-rows %q matches no row of a comparison; -h lists the rows", r.rows))
+		return
+	}
+
 	for name := range strings.SplitSeq(r.servers, ",") {
 		c.subjects = append(c.subjects, r.startSubject(name))
 	}
@@ -65,7 +75,7 @@ func runCompare(r *rig, clients, rounds int) {
 		c.takeTurns(op, c.subjects)
 	}
 	for _, s := range c.subjects {
-		r.note("%s has had %s MB resident, and has ended %d subscriptions", s.name, medianAndRange(c.resident.values[s]), s.resubscribes.Load())
+		r.note("%s has had %s MB resident, and has made %d clients subscribe again", s.name, medianAndRange(c.resident.values[s]), s.resubscribes.Load())
 	}
 	r.printMemory()
 
@@ -77,11 +87,11 @@ func runCompare(r *rig, clients, rounds int) {
 	}
 
 	if node := c.subjects[0]; node.name == "gopush" {
-		c.measureReturn("resume after a restart", node)
+		c.measureReturn(resumeRow, node)
 		for _, sub := range node.subscribers {
 			clear(sub.positions)
 		}
-		c.measureReturn("subscribe after a restart", node)
+		c.measureReturn(subscribeRow, node)
 	}
 }
 
@@ -120,16 +130,16 @@ func (c *comparison) operations(clients int) []operation {
 			n: clients, perTurn: clients, do: c.broadcast(c.live),
 		},
 		{
-			name: "broadcast", label: "Broadcast with receipts where the server has them, for each client (µs)",
+			name: "broadcast", label: "Broadcast to an inbox, with a receipt if the server has receipts, for each client (µs)",
 			n: clients, perTurn: clients, do: c.broadcast(c.news), wait: receiptDelay,
 		},
 		{
-			name: "private message", label: fmt.Sprintf("Private message, %d in flight (µs)", c.inFlight),
+			name: "private message", label: fmt.Sprintf("Private message, %d sent concurrently (µs)", c.inFlight),
 			n: clients, perTurn: 250, wait: receiptDelay,
 			do: func(s *subject, subs []*subscriber) { c.each(len(subs), func(i int) { private(s, subs[i]) }) },
 		},
 		{
-			name: "single message", label: "Private message, one in flight (µs)",
+			name: "single message", label: "Private message, one at a time (µs)",
 			n: min(clients, 600), perTurn: 50, wait: receiptDelay,
 			do: func(s *subject, subs []*subscriber) {
 				for _, sub := range subs {
@@ -154,7 +164,7 @@ func (c *comparison) operations(clients int) []operation {
 func (c *comparison) measureFirstReceipts(clients int) {
 	nodes := slices.DeleteFunc(slices.Clone(c.subjects), func(s *subject) bool { return s.storage != onDisk })
 	c.takeTurns(operation{
-		name: "first receipt", label: "Broadcast with each device's first receipt in an hour (µs)",
+		name: firstReceiptRow, label: "Broadcast to an inbox, with each client's first receipt in an hour (µs)",
 		n: clients, perTurn: clients, do: c.broadcast(c.news), wait: receiptDelay,
 		prepare: func(s *subject) {
 			c.restart(s)

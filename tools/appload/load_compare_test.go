@@ -98,7 +98,7 @@ func TestTableSaysWhatEachServerDoes(t *testing.T) {
 		"| Keeps a message for offline clients | on disk | in memory |",
 		"| Records that a client has received it | yes | no |",
 		"| Memory | 90 (70–90) | 8.2 (8.2–8.2) |",
-		"| Reconnect | 1,050 (1,000–2,100) |  |",
+		"| Reconnect | 1,050 (1,000–2,100) | not measured |",
 	} {
 		if !slices.Contains(lines, want) {
 			t.Errorf("the table lacks the line %q:\n%s", want, strings.Join(lines, "\n"))

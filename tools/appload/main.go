@@ -54,6 +54,14 @@ Loads:
 
 The default is ` + defaultLoads + `
 
+A comparison has the rows "broadcast without receipts", "broadcast", "private message", "single
+message", "reconnect", "heartbeat", "first receipt", "resume after a restart" and "subscribe after a
+restart". Its servers are the following, of which the variants of gopush need -stores pebble:
+  gopush                  the node with its defaults; gopush=FILE runs another binary
+  gopush-memory           a variant with messages in memory, and receipts, like mosquitto-qos1
+  gopush-plain            a variant with messages in memory, and no receipts, like centrifuge and nchan
+  gopush-unstored         a variant that stores nothing, like mosquitto
+
 A row has the costs of one operation: the CPU time of the nodes and of the store, their sum in plain
 stored pushes, the round trips and bytes to the store, and the calls of pages. The failed calls and
 the elapsed time are those of the whole row.
@@ -98,7 +106,7 @@ func run() error {
 	flag.BoolVar(&opts.oldPages, "old-pages", false, "imitate the package of 0.5.0, whatever the node's version")
 	flag.TextVar(opts.rows, "rows", regexp.MustCompile(""), "measure only the rows that match this `regexp`")
 	flag.StringVar(&opts.profiles, "profiles", "", "save a CPU profile of each row's first seconds in this `folder`")
-	flag.StringVar(&opts.servers, "servers", "gopush", "the servers in a comparison, separated by commas: "+serverNames()+", or gopush=FILE for another binary")
+	flag.StringVar(&opts.servers, "servers", "gopush", "the servers in a comparison, separated by commas: "+serverNames())
 	flag.StringVar(&opts.table, "table", "", "write a comparison into the benchmarks' pages, as the generated part with this `name`")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage)

@@ -38,11 +38,11 @@ func (r result) ratio(s, base *subject) float64 {
 	return median(ratios)
 }
 
-// cell returns the figure of a server for a table, or "" if the server was not measured.
+// cell returns the figure of a server for a table.
 func (r result) cell(s *subject, withRange bool) string {
 	values := r.values[s]
 	if len(values) == 0 {
-		return ""
+		return "not measured"
 	}
 
 	figure := median(values)
@@ -105,7 +105,7 @@ func (c *comparison) formatTable(withRanges bool) string {
 	row("---", func(*subject) string { return "---" })
 	row("Keeps a message for offline clients", func(s *subject) string { return s.storage })
 	row("Records that a client has received it", func(s *subject) string { return yesOrNo[s.hasReceipts] })
-	row("Looks for missed messages at a reconnect", func(s *subject) string { return yesOrNo[s.resumes] })
+	row("Is asked for missed messages at a reconnect", func(s *subject) string { return yesOrNo[s.resumes] })
 	row("Verifies a JWT", func(s *subject) string { return yesOrNo[s.checksJWT] })
 	row("Protocol of the publisher", func(s *subject) string { return s.publisher })
 	for _, r := range append([]result{c.resident}, c.results...) {

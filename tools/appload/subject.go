@@ -36,7 +36,7 @@ var works = map[string]work{
 	"gopush":          {"gopush", onDisk, true, true, true, "HTTP"},
 	"gopush-memory":   {"gopush, like QoS 1", inMemory, true, true, true, "HTTP"},
 	"mosquitto-qos1":  {"Mosquitto, QoS 1", inMemory, true, true, false, "MQTT"},
-	"gopush-unstored": {"gopush, like QoS 0", unstored, false, false, true, "Redis"},
+	"gopush-unstored": {"gopush, like QoS 0", unstored, false, false, true, "Redis's `PUBLISH`"},
 	"mosquitto":       {"Mosquitto, QoS 0", unstored, false, false, false, "MQTT"},
 	"gopush-plain":    {"gopush, without disk and receipts", inMemory, false, true, true, "HTTP"},
 	"centrifuge":      {"Centrifuge library", inMemory, false, true, true, "HTTP"},

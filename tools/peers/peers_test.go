@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"gopush/tools/generated"
 	"io"
 	"os"
 	"path/filepath"
@@ -10,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"gopush/tools/generated"
 )
 
 // newRepository returns a directory with a page that has the marks, and a fake gopush that prints
