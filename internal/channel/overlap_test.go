@@ -250,7 +250,8 @@ func TestNewSubscriberGetsNoEarlierMessage(t *testing.T) {
 	}
 }
 
-// The hub that has chosen the ID keeps running, so the next hub knows only what a crash would leave.
+// The hub that has chosen the ID keeps running, so the next hub knows only what a crash would
+// leave.
 func TestChosenIDIsNoNewMessageForTheNextProcess(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

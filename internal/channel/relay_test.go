@@ -590,8 +590,8 @@ func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 }
 
 // A client that has message 1 resumes at node "b", which cannot tell that message 2 exists, because
-// message 3 was deleted and has not reached "b" yet. Message 3 then arrives, so the chain of "b" has
-// no gap. The client must still get message 2, or be disconnected.
+// message 3 was deleted and has not reached "b" yet. Message 3 then arrives, so the chain of "b"
+// has no gap. The client must still get message 2, or be disconnected.
 func TestResumeAtRelaySkipsNothingIfNextMessageIsDeleted(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}

@@ -64,9 +64,9 @@ func sizeOf(messages []message.Message) int {
 	return size
 }
 
-// SkipEmptyPages completes the first page of each Join whose client is known to have missed nothing.
-// Unlike the other methods, it does not block. Most clients that reconnect have missed nothing, so
-// they need no read and no worker.
+// SkipEmptyPages completes the first page of each Join whose client is known to have missed
+// nothing. Unlike the other methods, it does not block. Most clients that reconnect have missed
+// nothing, so they need no read and no worker.
 func (pr *pageReader) SkipEmptyPages(joins []Join) {
 	for i := range joins {
 		j := &joins[i]

@@ -1,5 +1,5 @@
-// Package generated writes the results of benchmarks into Markdown pages. A generated part of a page
-// stands between two marks, and all other text is written by hand.
+// Package generated writes the results of benchmarks into Markdown pages. A generated part of a
+// page stands between two marks, and all other text is written by hand.
 package generated
 
 import (

@@ -17,8 +17,8 @@ import (
 var ErrNoRoom error = message.Exhausted("it has no room for new positions")
 
 // checkPeriod is the longest time for which a position is updated without checking that it still
-// exists in the store. A position that has been removed must be registered again, so that the limits
-// apply to it.
+// exists in the store. A position that has been removed must be registered again, so that the
+// limits apply to it.
 const checkPeriod = time.Hour
 
 // registry adds new positions to the store, which is called registering, and enforces the limits
