@@ -36,7 +36,8 @@ type deployException struct {
 	world  *world
 	recent []storedPush // those of the last returnTime
 	until  time.Duration
-	// bansUntil is like until, but only for an instance that was cut off when its successor started.
+	// bansUntil is like until, but only for an instance that was cut off when its successor
+	// started.
 	bansUntil time.Duration
 
 	unnoticed     map[*ledger.Push]network.Host // the pushes that meet the first two conditions

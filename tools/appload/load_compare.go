@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// A node saves a receipt within receiptDelay after its pong. A client that has subscribed or was
-	// pinged gets no ping for as long.
+	// A node saves a receipt within receiptDelay after its pong. A client that has subscribed or
+	// was pinged gets no ping for as long.
 	receiptDelay = 1100 * time.Millisecond
 	// After a burst of connections, a node collects its garbage within burstDelay. That cost must
 	// not fall into the next row.
