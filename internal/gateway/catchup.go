@@ -264,7 +264,9 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 // appends them to the output. The result "stays" is false if the protocol wants c closed because of
 // a gap.
 func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r *catchUp, page *channel.Page) (_ []byte, stays bool) {
-	gaps := gapFinder{reached: max(r.position, r.covered), isDue: r.startsWithGap(page), isUrgent: r.isFutureID}
+	gaps := gapFinder{reached: max(r.position, r.covered)}
+	hasGap := r.startsWithGap(page)
+	needsNoticeFirst := hasGap && !r.mayFillGap(page, gaps.reached)
 	r.started = true
 	r.isFutureID = false
 	r.newestOnly = false
@@ -281,7 +283,7 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 	mergeBuffered := func(below, first int64) {
 		for len(r.buffered) > 0 && r.buffered[0].ID < below {
 			m := r.buffered[0]
-			if gaps.needsNoticeBefore(m) {
+			if gaps.needsNotice(m.Prev) {
 				reportGap(first)
 			}
 			gaps.pass(m)
@@ -289,7 +291,11 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 		}
 	}
 
-	if len(page.Messages) == 0 && gaps.isDue {
+	if needsNoticeFirst {
+		reportGap(page.From)
+		gaps.isReported = true
+	}
+	if len(page.Messages) == 0 && hasGap {
 		mergeBuffered(page.From+1, page.From)
 		if gaps.needsNotice(page.From) {
 			reportGap(page.From)
@@ -317,25 +323,15 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 // messages between them. It must see these messages in the order in which the client gets them.
 type gapFinder struct {
 	reached    int64 // the client has the stored messages up to this ID, or a notice for them
-	isDue      bool  // the page needs a notice that has not been sent yet
-	isUrgent   bool  // that notice must precede all messages
 	isReported bool  // the client has got a notice, and no stored message since
 }
 
 // needsNotice reports whether the client needs a notice now, if the stored messages so far end with
 // the given ID. The caller must then send the notice.
 func (f *gapFinder) needsNotice(last int64) bool {
-	isNeeded := f.isDue || last > f.reached && !f.isReported
-	f.isDue, f.isReported = false, f.isReported || isNeeded
+	isNeeded := last > f.reached && !f.isReported
+	f.isReported = f.isReported || isNeeded
 	return isNeeded
-}
-
-// needsNoticeBefore is like needsNotice, for the place before the buffered message m. A notice that
-// is due waits for as long as the buffered messages continue the chain. A message without a
-// predecessor proves nothing, because the store may have lost the key.
-func (f *gapFinder) needsNoticeBefore(m *message.Message) bool {
-	continuesChain := m.Prev <= f.reached && (m.Prev > 0 || f.reached == 0)
-	return (f.isUrgent || !continuesChain) && f.needsNotice(m.Prev)
 }
 
 // pass records that the client gets m.
@@ -361,12 +357,28 @@ func (r *catchUp) skipReplaced(next *message.Message) {
 	}
 }
 
-// startsWithGap reports whether the client needs a gap notice before the messages of page.
+// startsWithGap reports whether the store may lack messages that precede those of page.
 func (r *catchUp) startsWithGap(page *channel.Page) bool {
 	hasExpired := r.started && !r.newestOnly && r.since <= r.position && r.position < page.Since
 	isGapReported := r.covered != 0 && page.From <= r.covered
 	hasNewGap := page.Gap && !isGapReported
 	return r.isFutureID || hasExpired || hasNewGap
+}
+
+// mayFillGap reports whether the buffered messages can show where the gap before page lies, or even
+// that nothing is missing. The client has the stored messages up to the ID "reached".
+//
+// Each message names its predecessor, but that chain does not reveal the messages that the store
+// has lost, for example in a restore. A message without a predecessor proves nothing either,
+// because the store may have lost the key.
+func (r *catchUp) mayFillGap(page *channel.Page, reached int64) bool {
+	lastMissing := page.From
+	if len(page.Messages) > 0 {
+		lastMissing = page.Messages[0].Prev
+	}
+
+	isChainReliable := !r.isFutureID && r.position >= page.Since
+	return isChainReliable && lastMissing > reached && len(r.buffered) > 0 && r.buffered[0].Prev > 0
 }
 
 // appendGap appends the protocol's gap notice for c.

@@ -27,15 +27,24 @@ func (s scriptedPages) Resume(context.Context, string, int64, bool) (channel.Pag
 // when that page is read. The client still gets them, and a notice wherever a message is missing.
 func TestGapNoticeStandsWhereTheGapIs(t *testing.T) {
 	t.Parallel()
-	for want, tc := range map[string]struct{ lacksEarlier, lacksLater, isEmpty bool }{
-		"gap a b kept new":     {lacksEarlier: true},
-		"a b gap kept new":     {lacksLater: true},
-		"gap a b gap kept new": {lacksEarlier: true, lacksLater: true},
-		"gap a b new":          {lacksEarlier: true, isEmpty: true},
-		"a b gap new":          {lacksLater: true, isEmpty: true},
-		"gap a b gap new":      {lacksEarlier: true, lacksLater: true, isEmpty: true},
+	for _, tc := range []struct {
+		want                              string
+		lacksEarlier, lacksLater, isEmpty bool
+		wasRestored                       bool // after the client's last message
+	}{
+		{want: "a b kept new"},
+		{want: "gap a b kept new", lacksEarlier: true},
+		{want: "gap a b kept new", wasRestored: true},
+		{want: "a b gap kept new", lacksLater: true},
+		{want: "gap a b gap kept new", lacksEarlier: true, lacksLater: true},
+		{want: "gap a b gap kept new", wasRestored: true, lacksLater: true},
+		{want: "a b new", isEmpty: true},
+		{want: "gap a b new", lacksEarlier: true, isEmpty: true},
+		{want: "gap a b new", wasRestored: true, isEmpty: true},
+		{want: "a b gap new", lacksLater: true, isEmpty: true},
+		{want: "gap a b gap new", lacksEarlier: true, lacksLater: true, isEmpty: true},
 	} {
-		t.Run(want, func(t *testing.T) {
+		t.Run(tc.want, func(t *testing.T) {
 			t.Parallel()
 			pages := make(chan channel.Page, 1)
 			defer close(pages)
@@ -62,6 +71,9 @@ func TestGapNoticeStandsWhereTheGapIs(t *testing.T) {
 				page.From = last + 1
 				page.Messages = []message.Message{{Key: "k", ID: page.From, Prev: last, Expires: message.Never, Payload: []byte(`"kept"`)}}
 			}
+			if tc.wasRestored {
+				page.Since = position + 1
+			}
 			pages <- page
 			g.push(t, "k", `"new"`, time.Hour)
 
@@ -75,7 +87,7 @@ func TestGapNoticeStandsWhereTheGapIs(t *testing.T) {
 				}
 				got = append(got, text)
 			}
-			wantTexts(t, "the client", got, strings.Fields(want)...)
+			wantTexts(t, "the client", got, strings.Fields(tc.want)...)
 		})
 	}
 }
