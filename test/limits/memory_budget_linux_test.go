@@ -87,6 +87,10 @@ func expectBoundedMemory(t *testing.T, do func(n *testkit.Node), flags ...string
 	})
 }
 
+// extendDeadline gives a client time to wait for memory. A client calls it again after each
+// message, because a whole transfer can take minutes on a busy machine.
+func extendDeadline(p *testkit.RawConn) { p.SetDeadline(time.Now().Add(4 * testkit.WaitTimeout)) }
+
 // Each stalled subscriber has its own pending messages. Together they would need many times the
 // budget.
 func TestStalledReadersKeepWithinTheBudget(t *testing.T) {
@@ -140,7 +144,7 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 		var reading sync.WaitGroup
 		for range clients {
 			p := testkit.DialSmallBuffer(n.T, n.Public[len(n.Public)-1])
-			p.SetDeadline(time.Now().Add(4 * testkit.WaitTimeout))
+			extendDeadline(p)
 			reading.Go(func() {
 				p.TrySend(testkit.EncodeCommand("sub", "backlog", "3600", "", "1", "0"))
 				_, err := p.Reader.ReadString('\n') // Skip the confirmation, +h.
@@ -149,6 +153,7 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 					line, err = p.Reader.ReadString('\n')
 					if strings.HasPrefix(line, `{"msg"`) {
 						got++
+						extendDeadline(p)
 					}
 				}
 				if err != nil {
@@ -175,7 +180,7 @@ func TestBodiesKeepWithinTheBudget(t *testing.T) {
 		var peers []*testkit.RawConn
 		for range callers {
 			p := testkit.Dial(n.T, n.Admin[0])
-			p.SetDeadline(time.Now().Add(4 * testkit.WaitTimeout))
+			extendDeadline(p)
 			peers = append(peers, p)
 			go io.WriteString(p, head+part)
 			calling.Go(func() {
@@ -205,7 +210,7 @@ func TestRepliesKeepWithinTheBudget(t *testing.T) {
 		var reading sync.WaitGroup
 		for i := range clients {
 			p := testkit.Dial(n.T, n.Public[len(n.Public)-1])
-			p.SetDeadline(time.Now().Add(4 * testkit.WaitTimeout))
+			extendDeadline(p)
 			p.TrySend([]string{testkit.EncodeCommand("XREAD", "STREAMS", "history", "0"), testkit.EncodeCommand("XRANGE", "history", "-", "+"), testkit.EncodeCommand("XREAD", "BLOCK", "0", "STREAMS", "history", "0")}[i%3])
 			reading.Go(func() {
 				for got := 0; got < messages; {
@@ -216,6 +221,7 @@ func TestRepliesKeepWithinTheBudget(t *testing.T) {
 					}
 					if line == payload+"\r\n" {
 						got++
+						extendDeadline(p)
 					}
 				}
 			})
