@@ -24,7 +24,7 @@ USERS ?= 10000
 grow: build bin/appload ## Measure the app of "gopush init" on each store, with USERS users (default 10000; about 3 minutes) and with a tenth of them
 	bin/appload -in-flight 32 $(ARGS) grow:$(USERS)
 
-bench-peers: build bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 45 minutes); ONLY=REGEXP selects loads
+bench-peers: build bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 50 minutes); ONLY=REGEXP selects loads
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' run
 
 bench-redis: build bin/peers ## Run only the part of bench-peers that compares Redis commands with redis-server (about 3 minutes)

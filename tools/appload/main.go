@@ -16,6 +16,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -27,6 +28,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"gopush/tools/generated"
 )
 
 const defaultLoads = `costs:200:10 costs:200:100 costs:100:980 costs:100:1000 singly:50:980 pushes:5000
@@ -66,6 +69,10 @@ A row has the costs of one operation: the CPU time of the nodes and of the store
 stored pushes, the round trips and bytes to the store, and the calls of pages. The failed calls and
 the elapsed time are those of the whole row.
 
+With -table inboxes, -table sql or -table campaign, the command measures that table of the manual,
+and writes it. The table determines the loads, rows and stores, and describes the last binary of
+-gopush. Run the command in the root of the repository.
+
 Flags:
 `
 
@@ -79,12 +86,14 @@ type options struct {
 	profiles string
 	servers  string
 	table    string
+	costs    costs // collects the printed rows; may be nil
 }
 
 // A load is a parsed argument. The meaning of its two numbers depends on its name.
 type load struct {
 	name        string
 	count, size int
+	rows        *regexp.Regexp // takes the place of the flag -rows; may be nil
 	run         func(r *rig, count, size int)
 }
 
@@ -107,7 +116,7 @@ func run() error {
 	flag.TextVar(opts.rows, "rows", regexp.MustCompile(""), "measure only the rows that match this `regexp`")
 	flag.StringVar(&opts.profiles, "profiles", "", "save a CPU profile of each row's first seconds in this `folder`")
 	flag.StringVar(&opts.servers, "servers", "gopush", "the servers in a comparison, separated by commas: "+serverNames())
-	flag.StringVar(&opts.table, "table", "", "write a comparison into the benchmarks' pages, as the generated part with this `name`")
+	flag.StringVar(&opts.table, "table", "", "write the results into the manual, as the generated part with this `name`")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage)
 		flag.PrintDefaults()
@@ -128,10 +137,25 @@ func run() error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	if table, ok := costTables()[opts.table]; ok {
+		if flag.NArg() > 0 {
+			return fmt.Errorf("-table %s has its own loads, so leave out %q", opts.table, flag.Arg(0))
+		}
+		lastBinary := (*binaries)[strings.LastIndex(*binaries, ",")+1:]
+		text, err := table.measure(ctx, lastBinary, opts)
+		if err != nil {
+			return err
+		}
+		return generated.Update(table.page, map[string]string{opts.table: text})
+	}
+	if opts.table != "" && !strings.HasPrefix(flag.Arg(0), "compare:") {
+		return fmt.Errorf("-table %s needs a comparison as its load; only inboxes, sql and campaign have their own loads", opts.table)
+	}
+
 	var failures []error
 	for store := range strings.SplitSeq(*stores, ",") {
 		for binary := range strings.SplitSeq(*binaries, ",") {
-			if err := runLoads(ctx, binary, store, opts, loads); err != nil {
+			if _, err := runLoads(ctx, binary, store, opts, loads); err != nil {
 				failures = append(failures, fmt.Errorf("%s with %s: %w", binary, store, err))
 			}
 		}
@@ -157,16 +181,16 @@ func parseLoads(args []string) ([]load, error) {
 		if known[parts[0]] == nil || countErr != nil || sizeErr != nil || count == 0 {
 			return nil, fmt.Errorf("%q is not a load such as costs:200:10; see -h", arg)
 		}
-		loads = append(loads, load{arg, int(count), int(size), known[parts[0]]})
+		loads = append(loads, load{name: arg, count: int(count), size: int(size), run: known[parts[0]]})
 	}
 	return loads, nil
 }
 
-// runLoads measures one binary with one store.
-func runLoads(ctx context.Context, binary, store string, opts options, loads []load) error {
+// runLoads measures one binary with one store, and returns the version of the binary.
+func runLoads(ctx context.Context, binary, store string, opts options, loads []load) (version string, err error) {
 	r, err := startRig(ctx, binary, store, opts)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer r.close()
 	fmt.Printf("\n# %s, %s\n", r.version, store)
@@ -174,9 +198,9 @@ func runLoads(ctx context.Context, binary, store string, opts options, loads []l
 	for i, l := range loads {
 		if r.err() == nil && (store == "postgres" || !strings.HasPrefix(l.name, "table")) {
 			fmt.Println("##", l.name)
-			r.prefix = fmt.Sprint("u", i, "-")
+			r.load, r.prefix, r.rows = l.name, fmt.Sprint("u", i, "-"), cmp.Or(l.rows, opts.rows)
 			l.run(r, l.count, l.size)
 		}
 	}
-	return r.err()
+	return r.version, r.err()
 }

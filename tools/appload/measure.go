@@ -12,6 +12,9 @@ import (
 	"time"
 )
 
+// unitRow names the row that precedes all loads, and with which the other rows are compared.
+const unitRow = "plain stored push"
+
 // A sample holds the counters of a rig at one moment.
 type sample struct {
 	at                            time.Time
@@ -47,7 +50,7 @@ func (r *rig) measureUnit() {
 	r.each(2*keys, push)
 	before := r.sample()
 	r.each(pushes, push)
-	r.unit = r.printRow("plain stored push", pushes, before)
+	r.unit = r.printRow(unitRow, pushes, before)
 }
 
 // measure runs a function that makes n operations, and prints their row if it is selected.
@@ -90,6 +93,9 @@ func (r *rig) printRow(name string, n int, before sample) time.Duration {
 		fmt.Printf("%-34s %8d %8d %7.1f %6.1f %7.1f %5.1f %6d %7.2f\n", name, nodes.Microseconds(), store.Microseconds(),
 			float64(nodes+store)/float64(cmp.Or(r.unit, nodes+store)), each(after.trips-before.trips), each(after.bytes-before.bytes)/1000,
 			each(after.calls-before.calls), after.failures-before.failures, after.at.Sub(before.at).Seconds())
+	}
+	if r.costs != nil {
+		r.costs.add(r.store.name, measurement{r.load, name}, nodes, store)
 	}
 	return nodes + store
 }

@@ -35,7 +35,7 @@ func (r result) ratio(s, base *subject) float64 {
 	for round, value := range r.values[s] {
 		ratios = append(ratios, value/r.values[base][round])
 	}
-	return median(ratios)
+	return generated.Median(ratios)
 }
 
 // cell returns the figure of a server for a table.
@@ -45,7 +45,7 @@ func (r result) cell(s *subject, withRange bool) string {
 		return "not measured"
 	}
 
-	figure := median(values)
+	figure := generated.Median(values)
 	if r.showsHighest {
 		figure = slices.Max(values)
 	}
@@ -55,54 +55,51 @@ func (r result) cell(s *subject, withRange bool) string {
 	return fmt.Sprintf("%s (%s–%s)", round(figure), round(slices.Min(values)), round(slices.Max(values)))
 }
 
-// round formats a figure with a thousands separator, and with a decimal only if it is small.
+// round formats a figure with a decimal only if it is small.
 func round(figure float64) string {
-	switch n := int(figure + 0.5); {
-	case n >= 1000:
-		return fmt.Sprintf("%d,%03d", n/1000, n%1000)
-	case n >= 10:
-		return fmt.Sprint(n)
+	if figure < 9.95 {
+		return generated.Number(figure, 1)
 	}
-	return fmt.Sprintf("%.1f", figure)
+	return generated.Number(figure, 0)
 }
-
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 
 func medianAndRange(values []float64) string {
 	if len(values) == 0 {
 		return "unknown"
 	}
-	return fmt.Sprintf("%.1f (%.1f to %.1f)", median(values), slices.Min(values), slices.Max(values))
+	return fmt.Sprintf("%.1f (%.1f to %.1f)", generated.Median(values), slices.Min(values), slices.Max(values))
 }
 
 // writeTables writes the medians into the manual, and their ranges and conditions into the full
 // results. The current directory must be the root of the repository.
 func (c *comparison) writeTables() error {
-	_, processor, _ := strings.Cut(readProcFile("cpuinfo"), "model name\t: ")
-	processor, _, _ = strings.Cut(processor, "\n")
-	conditions := fmt.Sprintf("\nMeasured on %s with %s, on %d × %s.\n", time.Now().UTC().Format(time.DateOnly), c.version, runtime.NumCPU(), processor)
-
 	return errors.Join(
 		generated.Update(generated.SummaryPage, map[string]string{c.table: c.formatTable(false)}),
-		generated.Update(generated.ResultsPage, map[string]string{c.table: c.formatTable(true) + conditions}),
+		generated.Update(generated.ResultsPage, map[string]string{c.table: c.formatTable(true) + describeConditions(c.version)}),
 	)
+}
+
+// describeConditions returns the paragraph that follows a table of results.
+func describeConditions(version string) string {
+	_, processor, _ := strings.Cut(readProcFile("cpuinfo"), "model name\t: ")
+	processor, _, _ = strings.Cut(processor, "\n")
+	return fmt.Sprintf("\nMeasured on %s with %s, on %d × %s.\n", time.Now().UTC().Format(time.DateOnly), version, runtime.NumCPU(), processor)
 }
 
 // formatTable returns a Markdown table with a column for each server. Its first rows say what each
 // server does.
 func (c *comparison) formatTable(withRanges bool) string {
-	var table strings.Builder
+	var rows [][]string
 	row := func(label string, cell func(*subject) string) {
-		table.WriteString("| " + label + " |")
+		cells := []string{label}
 		for _, s := range c.subjects {
-			table.WriteString(" " + cell(s) + " |")
+			cells = append(cells, cell(s))
 		}
-		table.WriteString("\n")
+		rows = append(rows, cells)
 	}
 	yesOrNo := map[bool]string{true: "yes", false: "no"}
 
 	row("Work or cost", func(s *subject) string { return s.title })
-	row("---", func(*subject) string { return "---" })
 	row("Keeps a message for offline clients", func(s *subject) string { return s.storage })
 	row("Records that a client has received it", func(s *subject) string { return yesOrNo[s.hasReceipts] })
 	row("Is asked for missed messages at a reconnect", func(s *subject) string { return yesOrNo[s.resumes] })
@@ -111,5 +108,5 @@ func (c *comparison) formatTable(withRanges bool) string {
 	for _, r := range append([]result{c.resident}, c.results...) {
 		row(r.label, func(s *subject) string { return r.cell(s, withRanges) })
 	}
-	return table.String()
+	return generated.Table(rows)
 }

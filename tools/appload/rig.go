@@ -32,6 +32,7 @@ type rig struct {
 	backend              *http.Client
 	cleanups             []func()
 
+	load            string        // the name of the current load
 	prefix          string        // of the current load's users and keys
 	unit            time.Duration // the CPU time of a plain stored push
 	calls, failures atomic.Int64

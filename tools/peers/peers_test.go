@@ -19,7 +19,7 @@ import (
 func newRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
-	page := "before\n" + generated.Begin("summary") + "stale\n" + generated.End + "\nafter\n" + generated.Begin("machine") + generated.End
+	page := "before\n" + generated.Begin("summary") + "stale\n" + generated.End + "\nafter\n" + generated.Begin("machine") + generated.End + generated.Begin("stores") + generated.End
 	tables := ""
 	for _, s := range sections() {
 		tables += generated.Begin(s.id) + generated.End
@@ -28,6 +28,7 @@ func newRepository(t *testing.T) string {
 case "$*" in
 *store*--subject\ gopush*streams*) echo '{"runs":[{"pushes_per_second":200,"cpu_us_per_push":4}],"tally":{"received":20}}' ;;
 *store*--subject\ redis*streams*) echo '{"runs":[{"pushes_per_second":100,"cpu_us_per_push":5}],"tally":{"received":20}}' ;;
+*keys*redis-disk*) echo '{"runs":[{"answered":{"p50_us":8000}}]}' ;;
 *--expire*) echo '{"runs":[{"cpu_us_per_delivery":30,"read_back":{"received":15,"lost":5}}],"tally":{"received":20}}'; exit 1 ;;
 *redis*) echo '{"runs":[{"cpu_us_per_delivery":8,"latency":{"p99_us":4000}}],"tally":{"received":20,"lost":3}}'; exit 1 ;;
 *nats*) echo "gopush: bench: nats: start nats-server: it ended" >&2; exit 1 ;;
@@ -88,7 +89,7 @@ func TestRunAndRender(t *testing.T) {
 	results := filepath.Join(root, "bench", "results")
 	var progress bytes.Buffer
 	r := runner{root: root, results: results, rounds: 2, out: &progress}
-	err := r.run(t.Context(), regexp.MustCompile("^broadcast-1|unicast-stored|redis-disk-512|idle|keys-million|keys-single|streams-read|crowd-tls"))
+	err := r.run(t.Context(), regexp.MustCompile("^broadcast-1|unicast-stored|redis-disk-512|idle|keys-million|keys-single|streams-read|crowd-tls|stores-single"))
 	if want := "broadcast-1, redis (6 lost, 40 messages received)"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("run returned %v, want an error with %q", err, want)
 	}
@@ -119,6 +120,9 @@ func TestRunAndRender(t *testing.T) {
 		"| Bytes per connection | 300 | Mosquitto: 100 | 3.00 | Mosquitto |",
 		"| Pushes per second | 105 | Centrifuge library: 100 | 1.05 | about equal |",
 		"| Messages per second | – | – | – | not measured |",
+		// These are rows of the comparison of the stores.
+		"| A single stored push | Median reply time (ms) | 0.2 | 8.0 | 0.9 |",
+		"| Time until all clients have caught up (s) | – | – | – |",
 		generated.End + "\nafter\n",
 	} {
 		if !strings.Contains(string(text), want) {
@@ -211,19 +215,6 @@ func TestRenderTwiceChangesNothing(t *testing.T) {
 	}
 }
 
-func TestFormatNumber(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		v      float64
-		digits int
-		want   string
-	}{{0, 0, "0"}, {999.4, 0, "999"}, {1000, 0, "1,000"}, {1234567.891, 2, "1,234,567.89"}, {-1234, 0, "-1,234"}, {-123, 0, "-123"}} {
-		if got := formatNumber(tt.v, tt.digits); got != tt.want {
-			t.Errorf("number(%v, %d) = %q, want %q", tt.v, tt.digits, got, tt.want)
-		}
-	}
-}
-
 func TestFormatRange(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -232,18 +223,6 @@ func TestFormatRange(t *testing.T) {
 	}{{nil, "–"}, {[]float64{2}, "2.0"}, {[]float64{3, 1, 9}, "3.0 (1.0–9.0)"}, {[]float64{1.01, 1.02}, "1.0"}} {
 		if got := formatRange(tt.values, 1); got != tt.want {
 			t.Errorf("spread(%v, 1) = %q, want %q", tt.values, got, tt.want)
-		}
-	}
-}
-
-func TestMedian(t *testing.T) {
-	t.Parallel()
-	for _, tt := range []struct {
-		values []float64
-		want   float64
-	}{{[]float64{2}, 2}, {[]float64{3, 1}, 2}, {[]float64{9, 1, 2}, 2}} {
-		if got := median(tt.values); got != tt.want {
-			t.Errorf("median(%v) = %v, want %v", tt.values, got, tt.want)
 		}
 	}
 }

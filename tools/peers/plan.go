@@ -75,7 +75,7 @@ func connectMetrics() []metric {
 // sections returns everything that is measured. The loads are sized so that a run lasts a few
 // seconds.
 func sections() []section {
-	return slices.Concat(keySections(), []section{broadcastSection(), centrifugeSection(), unicastSection(), crowdSection(), idleSection(), connectSection(), connectSDKSection(), resumeSection()}, protocolSections(), redisSections(), clusterSections())
+	return slices.Concat(keySections(), []section{broadcastSection(), centrifugeSection(), unicastSection(), crowdSection(), idleSection(), connectSection(), connectSDKSection(), resumeSection()}, protocolSections(), redisSections(), clusterSections(), storeSections())
 }
 
 // workloads returns the workloads of all sections.

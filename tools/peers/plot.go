@@ -14,6 +14,8 @@ import (
 	"gonum.org/v1/plot/vg"
 	"gonum.org/v1/plot/vg/draw"
 	"gonum.org/v1/plot/vg/vgsvg"
+
+	"gopush/tools/generated"
 )
 
 // bar is a line of a plot. It is a subject, or the heading of a workload, which has no values.
@@ -82,7 +84,7 @@ func (b bar) draw(p *plot.Plot, i, digits int) error {
 		return nil
 	}
 	const thickness = 11
-	at := median(b.values)
+	at := generated.Median(b.values)
 	chart, err := plotter.NewBarChart(plotter.Values{at}, vg.Points(thickness))
 	if err != nil {
 		return err
@@ -98,7 +100,7 @@ func (b bar) draw(p *plot.Plot, i, digits int) error {
 		return err
 	}
 	label, err := plotter.NewLabels(plotter.XYLabels{
-		XYs: plotter.XYs{{X: greatest, Y: float64(i)}}, Labels: []string{formatNumber(at, digits)},
+		XYs: plotter.XYs{{X: greatest, Y: float64(i)}}, Labels: []string{generated.Number(at, digits)},
 	})
 	if err != nil {
 		return err

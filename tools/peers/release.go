@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
+
+	"gopush/tools/generated"
 )
 
 // slowdownLimit is the highest ratio of CPU times that does not count as a regression. It leaves
@@ -90,7 +92,7 @@ func checkRelease(o *workloadResult, ratios []float64) error {
 	if len(ratios) == 0 {
 		return errors.New("gopush bench reported no CPU time")
 	}
-	if ratio := median(ratios); ratio > slowdownLimit {
+	if ratio := generated.Median(ratios); ratio > slowdownLimit {
 		return fmt.Errorf("%.2f times the CPU time of the release, want at most %.2f", ratio, slowdownLimit)
 	}
 	return nil

@@ -29,7 +29,7 @@ func render(root, results string) error {
 	if err := generated.Update(filepath.Join(root, generated.ResultsPage), tables); err != nil {
 		return err
 	}
-	parts := map[string]string{"summary": summary(outcomes), "machine": describeMachines(outcomes)}
+	parts := map[string]string{"summary": summary(outcomes), "stores": storeSummary(outcomes), "machine": describeMachines(outcomes)}
 	return generated.Update(filepath.Join(root, generated.SummaryPage), parts)
 }
 

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"gopush/tools/generated"
 )
 
 // runTimeout is the time limit of a run. The slowest run normally takes a minute.
@@ -105,7 +107,7 @@ func (m metric) formatRun(f figures, err error) string {
 	if err != nil {
 		return "failed: " + err.Error()
 	}
-	return m.title + " = " + formatNumber(f[m.name]/m.divisor, m.digits)
+	return m.title + " = " + generated.Number(f[m.name]/m.divisor, m.digits)
 }
 
 // commandLine returns the command for the args of a workload.

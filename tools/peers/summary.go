@@ -3,7 +3,8 @@ package main
 import (
 	"cmp"
 	"slices"
-	"strings"
+
+	"gopush/tools/generated"
 )
 
 // equalityTolerance is the relative difference up to which the summary calls two servers equal.
@@ -53,8 +54,7 @@ func summaryRows() []summaryRow {
 
 // summary returns the table with which the page begins.
 func summary(outcomes map[string]*workloadResult) string {
-	var b strings.Builder
-	writeHeader(&b, []string{"Workload", "Figure", "gopush", "Best measured rival", "Ratio", "Better"})
+	rows := [][]string{{"Workload", "Figure", "gopush", "Best measured rival", "Ratio", "Better"}}
 	previous := ""
 	for _, h := range summaryRows() {
 		title := h.title
@@ -62,9 +62,9 @@ func summary(outcomes map[string]*workloadResult) string {
 			title = ""
 		}
 		previous = h.title
-		writeRow(&b, append([]string{title, h.metric.title}, h.cells(outcomes[h.workload])...))
+		rows = append(rows, append([]string{title, h.metric.title}, h.cells(outcomes[h.workload])...))
 	}
-	return b.String()
+	return generated.Table(rows)
 }
 
 // cells returns the medians of gopush and of its best rival, their ratio, and the better server.
@@ -74,7 +74,7 @@ func (h summaryRow) cells(o *workloadResult) []string {
 	if len(measured) == 0 || len(h.metric.valuesOf(ours)) == 0 {
 		return []string{"–", "–", "–", "not measured"}
 	}
-	value := func(s subject) float64 { return median(h.valuesOf(o, s)) }
+	value := func(s subject) float64 { return generated.Median(h.valuesOf(o, s)) }
 	best := measured[0]
 	for _, s := range measured {
 		if h.metric.isBetter(value(s), value(best)) {
@@ -91,9 +91,9 @@ func (h summaryRow) cells(o *workloadResult) []string {
 		better = "gopush"
 	}
 	return []string{
-		formatNumber(value(h.subject), h.metric.digits) + ours.describeFailures(),
-		best.label + ": " + formatNumber(value(best), h.metric.digits) + o.seriesOf(best.id).describeFailures(),
-		formatNumber(ratio, 2), better,
+		generated.Number(value(h.subject), h.metric.digits) + ours.describeFailures(),
+		best.label + ": " + generated.Number(value(best), h.metric.digits) + o.seriesOf(best.id).describeFailures(),
+		generated.Number(ratio, 2), better,
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"gopush/tools/generated"
 )
 
 // table returns the results of s in Markdown. A section with one workload has no column for it.
@@ -20,16 +22,15 @@ func (s *section) table(outcomes map[string]*workloadResult) string {
 			titles = append(titles, "Ratio")
 		}
 	}
-	var b strings.Builder
-	writeHeader(&b, titles[first:])
+	rows := [][]string{titles[first:]}
 	for _, w := range s.workloads {
 		o, title := outcomes[w.id], w.title
 		for _, sub := range w.subjects {
-			writeRow(&b, append([]string{title}, s.cells(o, sub)...)[first:])
+			rows = append(rows, append([]string{title}, s.cells(o, sub)...)[first:])
 			title = ""
 		}
 	}
-	return b.String()
+	return generated.Table(rows)
 }
 
 // commands returns a code block with the command and the name of each workload of s.
@@ -39,15 +40,6 @@ func (s *section) commands(outcomes map[string]*workloadResult) string {
 		fmt.Fprintf(&b, "    %s  # %s\n", commandLine(cmp.Or(outcomes[w.id].Args, w.args)), w.id)
 	}
 	return b.String()
-}
-
-func writeHeader(b *strings.Builder, titles []string) {
-	writeRow(b, titles)
-	writeRow(b, slices.Repeat([]string{"---"}, len(titles)))
-}
-
-func writeRow(b *strings.Builder, cells []string) {
-	fmt.Fprintf(b, "| %s |\n", strings.Join(cells, " | "))
 }
 
 // cells returns the label and the figures of one subject under one workload.
@@ -79,8 +71,8 @@ func (s *series) describeLosses() (text string) {
 			{"lost", "lost"}, {"doubled", "duplicated"}, {"out_of_order", "reordered"}, {"closed", "connections closed"},
 		} {
 			if n := sum(s.values(t.tally + fault.name)); n > 0 {
-				received := formatNumber(sum(s.values(t.tally+"received")), 0)
-				text += fmt.Sprintf(" (%s %s, %s messages %s)", formatNumber(n, 0), fault.what, received, t.what)
+				received := generated.Number(sum(s.values(t.tally+"received")), 0)
+				text += fmt.Sprintf(" (%s %s, %s messages %s)", generated.Number(n, 0), fault.what, received, t.what)
 			}
 		}
 	}
@@ -101,24 +93,12 @@ func formatRange(values []float64, digits int) string {
 	if len(values) == 0 {
 		return "–"
 	}
-	middle := formatNumber(median(values), digits)
-	least, greatest := formatNumber(slices.Min(values), digits), formatNumber(slices.Max(values), digits)
+	middle := generated.Number(generated.Median(values), digits)
+	least, greatest := generated.Number(slices.Min(values), digits), generated.Number(slices.Max(values), digits)
 	if least == greatest {
 		return middle
 	}
 	return fmt.Sprintf("%s (%s–%s)", middle, least, greatest)
-}
-
-// formatNumber formats v with the given number of decimal places and with thousands separators.
-func formatNumber(v float64, digits int) string {
-	whole, rest, _ := strings.Cut(fmt.Sprintf("%.*f", digits, v), ".")
-	for i := len(whole) - 3; i > 0 && whole[i-1] != '-'; i -= 3 {
-		whole = whole[:i] + "," + whole[i:]
-	}
-	if rest != "" {
-		return whole + "." + rest
-	}
-	return whole
 }
 
 func sum(values []float64) (total float64) {
