@@ -36,7 +36,7 @@ import (
 
 const usage = `usage: peers [flags] run|render|release FILE
 
-  run      measure each load, save it in bench/results, and render (about 45 minutes)
+  run      measure each load, save it in bench/results, and render (about 50 minutes)
   render   write the tables and plots of bench/README.md and docs/internals/benchmarks.md from bench/results
   release  compare the main loads of bin/gopush and of the gopush binary FILE, and fail if one has become slower
 
