@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"regexp"
 	"slices"
@@ -158,6 +159,18 @@ func formatMillis(figure float64) string {
 		return generated.Number(figure, 2)
 	}
 	return round(figure)
+}
+
+// extraArguments returns the flags and loads of a command line that would change the conditions of
+// a costTable. The manual states those conditions beside the table, so they must stay the same.
+func extraArguments(flags *flag.FlagSet) []string {
+	var extra []string
+	flags.Visit(func(f *flag.Flag) {
+		if f.Name != "table" && f.Name != "gopush" {
+			extra = append(extra, "-"+f.Name)
+		}
+	})
+	return append(extra, flags.Args()...)
 }
 
 // loads returns the loads that the table needs. Each measures only the rows of the table.

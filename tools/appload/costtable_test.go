@@ -3,6 +3,7 @@
 package main
 
 import (
+	"flag"
 	"os"
 	"strings"
 	"testing"
@@ -56,6 +57,26 @@ func TestCostTableMeasuresOnlyItsRows(t *testing.T) {
 	for row, want := range map[string]bool{"notification": true, "click": true, "notification without a deadline": false, "batch of one": false} {
 		if got := loads[0].rows.MatchString(row); got != want {
 			t.Errorf("%s measures the row %q: %v, want %v", loads[0].name, row, got, want)
+		}
+	}
+}
+
+func TestCostTablesRefuseOtherConditions(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"-gopush a,b -table sql":           "",
+		"-table sql -nodes 3 costs:200:10": "-nodes costs:200:10",
+	} {
+		flags := flag.NewFlagSet("appload", flag.ContinueOnError)
+		for _, name := range []string{"gopush", "table", "nodes"} {
+			flags.String(name, "", "")
+		}
+		if err := flags.Parse(strings.Fields(line)); err != nil {
+			t.Fatal(err)
+		}
+
+		if got := strings.Join(extraArguments(flags), " "); got != want {
+			t.Errorf("extraArguments(%q) = %q, want %q", line, got, want)
 		}
 	}
 }

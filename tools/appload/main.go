@@ -138,8 +138,8 @@ func run() error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if table, ok := costTables()[opts.table]; ok {
-		if flag.NArg() > 0 {
-			return fmt.Errorf("-table %s has its own loads, so leave out %q", opts.table, flag.Arg(0))
+		if extra := extraArguments(flag.CommandLine); len(extra) > 0 {
+			return fmt.Errorf("-table %s has its own loads and conditions, so leave out %s", opts.table, strings.Join(extra, " "))
 		}
 		lastBinary := (*binaries)[strings.LastIndex(*binaries, ",")+1:]
 		text, err := table.measure(ctx, lastBinary, opts)

@@ -95,6 +95,10 @@ func (r *rig) printRow(name string, n int, before sample) time.Duration {
 			each(after.calls-before.calls), after.failures-before.failures, after.at.Sub(before.at).Seconds())
 	}
 	if r.costs != nil {
+		// A table has no column for failures, and its figure would include the retries.
+		if failed := after.failures - before.failures; failed > 0 {
+			r.fail(fmt.Errorf("%d calls failed in the row %q, so its cost is not published", failed, name))
+		}
 		r.costs.add(r.store.name, measurement{r.load, name}, nodes, store)
 	}
 	return nodes + store
