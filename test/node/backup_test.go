@@ -137,7 +137,8 @@ func askCentrifuge(n *testkit.Node, command string) string {
 			n.T.Fatalf("%s: %v", text, err)
 		}
 	}
-	return string(reply)
+	first, _, _ := strings.Cut(string(reply), "\n") // A ping may share the reply's frame.
+	return first
 }
 
 // A restore loses the messages that were stored after the backup. Every client that received such

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -14,18 +15,25 @@ import (
 func TestRefusedDataContinuesAfterRepair(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
+	saved := map[string]int64{}
 	for protocol := range resumeReportsGap {
 		n.Push(keyFromName(protocol), "1", "")
+		saved[protocol] = n.StoredMessages(keyFromName(protocol))[0].ID
 	}
-	n = n.Restart() // The first messages are now in a table.
-	saved := map[string]int64{}
+
+	// A running node may flush its journal to a table at any time. To be sure that the later
+	// messages are in no table, the test repairs a copy from before them.
+	dir := t.TempDir()
+	data := filepath.Join(dir, "data")
+	if err := errors.Join(n.Stop(), os.CopyFS(data, os.DirFS(filepath.Join(n.Dir, "data")))); err != nil {
+		t.Fatal(err)
+	}
+	n = testkit.StartNodeIn(t, n.Dir)
 	for protocol := range resumeReportsGap {
 		n.Push(keyFromName(protocol), "2", "")
 		n.Push("new-"+keyFromName(protocol), "2", "")
-		saved[protocol] = n.StoredMessages(keyFromName(protocol))[0].ID
 	}
 	n.Kill()
-	data := filepath.Join(n.Dir, "data")
 	journals, _ := filepath.Glob(filepath.Join(data, "journal-*"))
 	if len(journals) != 1 || os.Remove(journals[0]) != nil {
 		t.Fatalf("the journals are %q, want one that can be removed", journals)
@@ -40,7 +48,7 @@ func TestRefusedDataContinuesAfterRepair(t *testing.T) {
 		t.Fatalf("gopush %s ended with %d and printed %s%s", advice, code, stdout, stderr)
 	}
 
-	r := testkit.StartNodeIn(t, n.Dir)
+	r := testkit.StartNodeIn(t, dir)
 	for protocol, reportsGap := range resumeReportsGap {
 		t.Run(protocol, func(t *testing.T) {
 			r, key := r.WithT(t), keyFromName(protocol)
