@@ -15,10 +15,13 @@ import (
 const (
 	firstPageSize = 32
 	// firstPageSizeWithByteLimit caps the first page of a read that has a byte limit, because the
-	// size of the messages is not known yet.
+	// size of the messages is not known yet, unless an earlier read has left a hint.
 	firstPageSizeWithByteLimit = 64
 	maxPageSize                = 512
 )
+
+// minHintedSize is the average size in bytes from which the messages of a key count as large.
+const minHintedSize = 1 << 10
 
 // Range implements store.Store. It reads in pages, and adapts their length to the size of the
 // messages read so far, so that little is transferred beyond maxBytes. The read is not atomic: a
@@ -51,12 +54,31 @@ func (r *rangeReader) readAll(ctx context.Context) ([]message.Message, error) {
 	if r.maxBytes > 0 {
 		r.pageSize = min(r.pageSize, firstPageSizeWithByteLimit)
 	}
+	hint := r.s.sizes.get(r.key)
+	if r.maxBytes > 0 && hint > 0 {
+		r.pageSize = min(r.pageSize, r.maxBytes/hint+1)
+	}
+
 	for r.from <= r.to && !r.done {
 		if err := r.readNextPage(ctx); err != nil {
 			return nil, fmt.Errorf("read %q: %w", r.key, err)
 		}
 	}
+	r.updateHint(hint)
 	return r.found, nil
+}
+
+// updateHint replaces the key's old size hint with the average size of the messages just read. A
+// key whose messages are small gets no hint, so that it does not displace the hint of another key.
+func (r *rangeReader) updateHint(old int) {
+	if len(r.found) == 0 {
+		return
+	}
+	if size := r.bytes / len(r.found); size >= minHintedSize {
+		r.s.sizes.set(r.key, size)
+	} else if old > 0 {
+		r.s.sizes.set(r.key, 0)
+	}
 }
 
 // rangeReader is the state of one call of Range.

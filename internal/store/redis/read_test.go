@@ -1,0 +1,62 @@
+package redis_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+	"testing"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
+)
+
+// A client that catches up reads a key in many pages with a byte limit. If each page fetched far
+// more messages than fit, a few such clients would keep Redis too busy to reply in time.
+func TestPagesOfLargeMessagesFetchLittleElse(t *testing.T) {
+	t.Parallel()
+	const count, pageBytes = 100, 64 << 10
+	readers := map[string]func(ctx context.Context, s *redis.Store, from int64) ([]message.Message, error){
+		"Range": func(ctx context.Context, s *redis.Store, from int64) ([]message.Message, error) {
+			return s.Range(ctx, "k", from, math.MaxInt64, false, 1000, pageBytes)
+		},
+		"RangeDurable": func(ctx context.Context, s *redis.Store, from int64) ([]message.Message, error) {
+			return s.RangeDurable(ctx, "k", from, pageBytes)
+		},
+	}
+	for name, readPage := range readers {
+		for _, size := range []int{12 << 10, 48 << 10, 100 << 10} {
+			t.Run(fmt.Sprint(name, "/", size), func(t *testing.T) {
+				t.Parallel()
+				srv := server.StartRedis(t)
+				s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
+				for i := range int64(count) {
+					e := entry("k", 4*(i+1), 4*i)
+					e.Payload = bytes.Repeat([]byte("x"), size)
+					if err := s.Append(t.Context(), []store.Entry{e})[0]; err != nil {
+						t.Fatal(err)
+					}
+				}
+				c := rawClient(t, srv.Addr)
+				send(t, c, "CONFIG", "RESETSTAT")
+
+				for last := int64(0); last < 4*count; {
+					page, err := readPage(t.Context(), s, last+1)
+					if err != nil || len(page) == 0 || page[0].Prev != last {
+						t.Fatalf("the page after %d has %d messages, %v, want the next messages", last, len(page), err)
+					}
+					last = page[len(page)-1].ID
+				}
+
+				const script = `return redis.call('INFO', 'stats'):match('total_net_output_bytes:(%d+)')`
+				sent, err := strconv.Atoi(send(t, c, "EVAL", script, "0"))
+				if err != nil || sent > 3*count*size {
+					t.Errorf("Redis has sent %d bytes, %v, want at most three times the %d bytes of the messages", sent, err, count*size)
+				}
+			})
+		}
+	}
+}
