@@ -144,7 +144,7 @@ func campaignTable() costTable {
 			if store == "pebble" {
 				onStore = "included in the leader's"
 			}
-			// The leader and the store work at the same time, so the slower one determines the time.
+			// The leader and the store work concurrently, so the slower one sets the time.
 			million := time.Duration(max(median.nodes, median.store)*1e6) * time.Millisecond
 			rows = append(rows, []string{titles[store], formatMillis(median.nodes), onStore, fmt.Sprintf("%.0f minutes", million.Minutes())})
 		}
