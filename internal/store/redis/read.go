@@ -20,8 +20,13 @@ const (
 	maxPageSize                = 512
 )
 
-// minHintedSize is the average size in bytes from which the messages of a key count as large.
-const minHintedSize = 1 << 10
+const (
+	// minHintedSize is the average size in bytes from which the messages of a key count as large.
+	minHintedSize = 1 << 10
+	// hintWeight is the number of messages that a hint counts as in the average size. It keeps one
+	// small message among large ones from making the next page long.
+	hintWeight = 8
+)
 
 // Range implements store.Store. It reads in pages, and adapts their length to the size of the
 // messages read so far, so that little is transferred beyond maxBytes. The read is not atomic: a
@@ -55,8 +60,9 @@ func (r *rangeReader) readAll(ctx context.Context) ([]message.Message, error) {
 		r.pageSize = min(r.pageSize, firstPageSizeWithByteLimit)
 	}
 	hint := r.s.sizes.get(r.key)
-	if r.maxBytes > 0 && hint > 0 {
-		r.pageSize = min(r.pageSize, r.maxBytes/hint+1)
+	if hint > 0 {
+		r.seen, r.seenBytes = hintWeight, hintWeight*hint
+		r.fitPageToByteLimit()
 	}
 
 	for r.from <= r.to && !r.done {
@@ -68,13 +74,10 @@ func (r *rangeReader) readAll(ctx context.Context) ([]message.Message, error) {
 	return r.found, nil
 }
 
-// updateHint replaces the key's old size hint with the average size of the messages just read. A
-// key whose messages are small gets no hint, so that it does not displace the hint of another key.
+// updateHint replaces the key's old size hint with the new average. A key whose messages are small
+// gets no hint, so that it does not displace the hint of another key.
 func (r *rangeReader) updateHint(old int) {
-	if len(r.found) == 0 {
-		return
-	}
-	if size := r.bytes / len(r.found); size >= minHintedSize {
+	if size := r.averageSize(); size >= minHintedSize {
 		r.s.sizes.set(r.key, size)
 	} else if old > 0 {
 		r.s.sizes.set(r.key, 0)
@@ -95,6 +98,23 @@ type rangeReader struct {
 	found    []message.Message
 	bytes    int // total size of the messages in r.found
 	done     bool
+
+	// seen and seenBytes are the number and the total size of the fetched messages, including those
+	// that were discarded and those that the key's hint stands for.
+	seen, seenBytes int
+}
+
+// averageSize estimates the size of the key's messages in bytes. The result is at least 1.
+func (r *rangeReader) averageSize() int {
+	return max(1, r.seenBytes/max(1, r.seen))
+}
+
+// fitPageToByteLimit shortens the next page to the messages that probably fit within r.maxBytes,
+// and one more, which shows that the limit is reached.
+func (r *rangeReader) fitPageToByteLimit() {
+	if r.maxBytes > 0 {
+		r.pageSize = min(r.pageSize-1, (r.maxBytes-r.bytes)/r.averageSize()) + 1
+	}
 }
 
 // readNextPage adds the unexpired messages of the next page to r.found, and chooses the size of the
@@ -104,43 +124,45 @@ func (r *rangeReader) readNextPage(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.done = len(entries) < r.pageSize
 	for i := range entries {
 		m, err := parseEntry(r.key, &entries[i])
 		if err != nil {
 			return err
 		}
+		r.seen++
+		r.seenBytes += m.Size()
 		if r.reverse {
 			r.to = m.ID - 1
 		} else {
 			r.from = m.ID + 1
 		}
-		if m.Expires.After(r.now) && !r.add(&m) {
-			r.done = true
-			break
+		if !r.done && m.Expires.After(r.now) {
+			r.add(&m)
 		}
 	}
-	r.pageSize = min(2*r.pageSize, maxPageSize)
-	if r.limit > 0 && r.bytes > 0 {
-		r.pageSize = min(r.limit-len(r.found), maxPageSize)
+	if r.done = r.done || len(entries) < r.pageSize; r.done {
+		return nil
 	}
-	if r.maxBytes > 0 && r.bytes > 0 {
-		r.pageSize = max(1, min(r.pageSize, (r.maxBytes-r.bytes)*len(r.found)/r.bytes+1))
+
+	r.pageSize = min(2*r.pageSize, maxPageSize)
+	if r.bytes > 0 {
+		if r.limit > 0 {
+			r.pageSize = min(r.limit-len(r.found), maxPageSize)
+		}
+		r.fitPageToByteLimit()
 	}
 	return nil
 }
 
-// add adds m to r.found if it fits within the limits, and reports whether it did.
-func (r *rangeReader) add(m *message.Message) bool {
-	if r.limit > 0 && len(r.found) == r.limit || r.maxBytes > 0 && r.bytes+m.Size() > r.maxBytes && len(r.found) > 0 {
-		return false
+// add adds m to r.found if it is the first message or fits within r.maxBytes. It ends the read if a
+// limit is reached.
+func (r *rangeReader) add(m *message.Message) {
+	isTooLarge := r.maxBytes > 0 && r.bytes+m.Size() > r.maxBytes
+	if !isTooLarge || len(r.found) == 0 {
+		r.bytes += m.Size()
+		r.found = append(r.found, *m)
 	}
-	r.bytes += m.Size()
-	r.found = append(r.found, *m)
-	if r.limit > 0 && len(r.found) == r.limit {
-		r.done = true
-	}
-	return true
+	r.done = isTooLarge || len(r.found) == r.limit
 }
 
 // fetchPage returns at most r.pageSize entries of the stream.

@@ -3,8 +3,8 @@ package redis_test
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -27,15 +27,25 @@ func TestPagesOfLargeMessagesFetchLittleElse(t *testing.T) {
 			return s.RangeDurable(ctx, "k", from, pageBytes)
 		},
 	}
-	for name, readPage := range readers {
-		for _, size := range []int{12 << 10, 48 << 10, 100 << 10} {
-			t.Run(fmt.Sprint(name, "/", size), func(t *testing.T) {
+	// Each key has count messages, whose sizes repeat one of these patterns.
+	patterns := map[string][]int{
+		"medium":                {12 << 10},
+		"large":                 {48 << 10},
+		"larger than a page":    {100 << 10},
+		"small and large":       {200, 70 << 10},
+		"snapshots and changes": append([]int{100 << 10}, slices.Repeat([]int{200}, 19)...),
+	}
+	for readerName, readPage := range readers {
+		for patternName, sizes := range patterns {
+			t.Run(readerName+"/"+patternName, func(t *testing.T) {
 				t.Parallel()
 				srv := server.StartRedis(t)
 				s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
+				total := 0
 				for i := range int64(count) {
 					e := entry("k", 4*(i+1), 4*i)
-					e.Payload = bytes.Repeat([]byte("x"), size)
+					e.Payload = bytes.Repeat([]byte("x"), sizes[int(i)%len(sizes)])
+					total += len(e.Payload)
 					if err := s.Append(t.Context(), []store.Entry{e})[0]; err != nil {
 						t.Fatal(err)
 					}
@@ -53,8 +63,8 @@ func TestPagesOfLargeMessagesFetchLittleElse(t *testing.T) {
 
 				const script = `return redis.call('INFO', 'stats'):match('total_net_output_bytes:(%d+)')`
 				sent, err := strconv.Atoi(send(t, c, "EVAL", script, "0"))
-				if err != nil || sent > 3*count*size {
-					t.Errorf("Redis has sent %d bytes, %v, want at most three times the %d bytes of the messages", sent, err, count*size)
+				if err != nil || sent > 3*total {
+					t.Errorf("Redis has sent %d bytes, %v, want at most three times the %d bytes of the messages", sent, err, total)
 				}
 			})
 		}
