@@ -199,15 +199,18 @@ func TestStalledCrowdIsClosedAsLastResort(t *testing.T) {
 	if got := n.MetricValue("gopush_socket_memory_max_bytes"); got != 8<<20 {
 		t.Errorf("the limit is %v bytes, want half of max_memory_bytes", got)
 	}
-	for range 4000 {
+	const clients = 4000
+	for range clients {
 		stall(t, n.Public[0], "resp")
 	}
 	healthy := n.Subscribe("k", "", "1")
 	n.Push("k", strconv.Quote(strings.Repeat("x", 100_000)), "?expire=600")
 	healthy.Next()
 
-	testkit.Eventually(t, "the status and the log name the cause", func() bool {
-		const cause = "the kernel's socket buffers"
-		return strings.Contains(fmt.Sprint(n.Status().Problems), cause) && strings.Contains(n.Stderr.String(), cause)
-	})
+	// The status reports a problem once a tenth of the clients have been closed. It samples the
+	// counters only every ten seconds, so it needs a deadline of its own.
+	const cause = "the kernel's socket buffers"
+	testkit.Eventually(t, "the log names the cause", func() bool { return strings.Contains(n.Stderr.String(), cause) })
+	testkit.Eventually(t, "a tenth of the clients are closed", func() bool { return n.ClosedCount("max_memory") > clients/10 })
+	testkit.Eventually(t, "the status names the cause", func() bool { return strings.Contains(fmt.Sprint(n.Status().Problems), cause) })
 }
