@@ -140,7 +140,8 @@ func (r *rangeReader) readNextPage(ctx context.Context) error {
 			r.add(&m)
 		}
 	}
-	if r.done = r.done || len(entries) < r.pageSize; r.done {
+	if r.done || len(entries) < r.pageSize {
+		r.done = true
 		return nil
 	}
 
