@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -57,8 +58,15 @@ func newSite(t *testing.T, of subject) *site {
 
 func (s *site) addr() string { return s.link.Server.Addr(port) }
 
+// starting lets only one node start at a time. On a busy machine, the starts of dozens of cases
+// would otherwise pile up, and keep the running clients from meeting their timeouts.
+var starting sync.Mutex
+
 // startNode returns a site whose server is gopush.
 func startNode(t *testing.T, of subject, flags ...string) *site {
+	starting.Lock()
+	defer starting.Unlock()
+
 	s := newSite(t, of)
 	public := s.addr()
 	if s.hasTLS {
