@@ -166,10 +166,10 @@ func (n *Network) name() string {
 		store = "PostgreSQL"
 	}
 	if n.setup.Shards > 0 {
-		store = fmt.Sprintf("Redis Cluster with %d replicas, wait_replicas = %d", n.setup.Replicas, n.setup.WaitReplicas)
+		store = fmt.Sprintf("Redis Cluster, replicas = %d, wait_replicas = %d", n.setup.Replicas, n.setup.WaitReplicas)
 	}
 	if n.setup.Sentinels > 0 {
-		store = fmt.Sprintf("Sentinel with %d replicas, wait_replicas = %d", n.setup.Replicas, n.setup.WaitReplicas)
+		store = fmt.Sprintf("Sentinel, replicas = %d, wait_replicas = %d", n.setup.Replicas, n.setup.WaitReplicas)
 	}
 	if n.setup.StoreDelay > 0 {
 		store += fmt.Sprintf(", %d ms away", n.setup.StoreDelay.Milliseconds())
