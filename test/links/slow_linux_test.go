@@ -119,6 +119,10 @@ func (s *site) expectAll(a *app, connections, bytes int) {
 	if s.transport == "http_stream" {
 		connections += 8 // Commands and pongs are requests of their own.
 	}
+	if probes := a.count("probe"); probes > 0 {
+		s.t.Logf("%s: %d probes for the fallback to HTTP", s.t.Name(), probes)
+		connections += min(probes, connections-1) // Each probe follows a failed connection.
+	}
 	if traffic.Connections > connections || traffic.Download > bytes {
 		s.t.Errorf("got %+v, want at most %d connections and a download of %d bytes", traffic, connections, bytes)
 	}

@@ -25,6 +25,13 @@ globalThis.WebSocket = class extends load("centrifuge", "ws") {
   }
 };
 
+// After a WebSocket has failed to open, the package probes whether the node answers over HTTP.
+const plainFetch = globalThis.fetch;
+globalThis.fetch = (address, request) => {
+  if (String(address).endsWith("/emulation") && request?.body === "{}") tell("probe");
+  return plainFetch(address, request);
+};
+
 function centrifuge(build = "centrifuge") {
   const { Centrifuge } = load("centrifuge", build);
   const transport = Transport || "websocket";
