@@ -37,10 +37,10 @@ func TestPathsToForwardMatchTheRoutes(t *testing.T) {
 	}
 }
 
-// Every path that a listener serves is documented in docs/reference.
+// Every path that a listener serves is documented in the manual.
 func TestEveryRouteIsInTheManual(t *testing.T) {
 	t.Parallel()
-	manual := readReference(t)
+	manual := readManual(t)
 	for kind, paths := range servedPaths(t) {
 		if len(paths) < 5 {
 			t.Errorf("found %d routes of %s listeners: the test is broken", len(paths), kind)
@@ -52,7 +52,7 @@ func TestEveryRouteIsInTheManual(t *testing.T) {
 				path = "/debug/pprof/"
 			}
 			if whole := regexp.MustCompile("[ `]" + regexp.QuoteMeta(path) + "[ `?]"); !whole.MatchString(manual) {
-				t.Errorf("no page of docs/reference has %s, of %s listeners", path, kind)
+				t.Errorf("no page of the manual has %s, of %s listeners", path, kind)
 			}
 		}
 	}
@@ -81,10 +81,10 @@ func servedPaths(t *testing.T) map[string][]string {
 	return map[string][]string{"public": paths(web.Public(cfg)), "admin": paths(web.Admin(cfg)), "ops": paths(web.Ops(cfg))}
 }
 
-// readReference returns the concatenated text of all pages in docs/reference.
-func readReference(t *testing.T) string {
+// readManual returns the concatenated text of all pages in the manual.
+func readManual(t *testing.T) string {
 	t.Helper()
-	pages, err := filepath.Glob("../../docs/reference/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no pages: %v", err)
 	}

@@ -60,16 +60,16 @@ func TestDocsStart(t *testing.T) {
 	program.Expect("ID after a crash")
 }
 
-// The push examples of docs/start/push.md need only the standard library of their language.
+// The push examples of docs/start/first-message.md need only the standard library of their language.
 func TestDocsStartPushes(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)
 	m.run("gopush init")
 	m.serve("--config", "gopush.toml")
-	const page = "docs/start/push.md"
+	const page = "docs/start/first-message.md"
 	variables := testkit.DocsBlock(t, page, "sh variables")
 
-	retry := variables + testkit.DocsBlock(t, page, "sh retry")
+	retry := variables + testkit.DocsBlock(t, "docs/reference/http.md", "sh retry")
 	first, second := m.run(retry), m.run(retry)
 	if id := testkit.MessageIDPattern.FindString(first); id == "" || !strings.Contains(second, id) {
 		t.Errorf("a repeated push is answered %s and %s, want one ID", first, second)
@@ -81,7 +81,7 @@ func TestDocsStartPushes(t *testing.T) {
 			t.Errorf("the program in %s printed %s", lang, answer)
 		}
 	}
-	printed := m.run(variables + testkit.DocsBlock(t, page, "sh push"))
+	printed := m.run(variables + testkit.DocsBlock(t, page, "sh inbox"))
 	for _, payload := range []string{`{"paid":17}`, `{"text":"from Node"}`, `{"text":"from Python"}`, `{"text":"hi"}`} {
 		if strings.Count(printed, `"payload":`+payload) != 1 {
 			t.Errorf("the commands printed %s, want one stored message %s", printed, payload)
