@@ -222,7 +222,7 @@ groups:
           summary: '{{ $labels.instance }} cannot read the keys for JWTs'
           description: >-
             "gopush top" names the cause. Repair the key file or the identity provider. The node then recovers without a restart.
-          manual: docs/features/jwt.md#change-keys
+          manual: docs/features/tokens.md#rotate-the-jwt-secret-or-signing-key
 
       - alert: GopushClientSpaceUsedUp
         expr: gopush_client_space_used_up == 1 unless gopush_store_healthy == 0

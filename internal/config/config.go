@@ -69,7 +69,7 @@ type Config struct {
 
 	Console string `group:"access" default:"on" oneof:"on,off" help:"Whether the node serves the console, a web page for operators."`
 
-	// JSON Web Tokens: docs/features/jwt.md.
+	// JSON Web Tokens: docs/features/tokens.md.
 	JWTSecret        Secret   `group:"jwt" name:"jwt.hmac-secret" reload:"yes" placeholder:"SECRET" help:"Secret with which your backend signs JWTs (HS256, HS384 or HS512). It must have at least 16 bytes. The backend may use the secret as text, or decode it from base64 or hexadecimal."`
 	JWTSecretFile    string   `group:"jwt" name:"jwt.hmac-secret-file" reload:"yes" placeholder:"FILE" help:"File that contains the value of jwt.hmac_secret. The node reads the file again when it changes."`
 	JWTOldSecret     Secret   `group:"jwt" name:"jwt.old-hmac-secret" reload:"yes" placeholder:"SECRET" help:"Previous value of jwt.hmac_secret. The node still accepts tokens that were signed with it, so that you can change the secret without disconnecting clients."`

@@ -84,12 +84,12 @@ func TestTutorialSignsTokensInEveryLanguage(t *testing.T) {
 		"python": func(t *testing.T, s *shop) string {
 			python := testenv.Program(t, "/usr/bin/python3")
 			testenv.Need(t, "PyJWT", exec.Command(python, "-c", "import jwt").Run)
-			s.save(tutorialPage, "python sign_token.py")
+			s.save("docs/features/tokens.md", "python sign_token.py")
 			return python + ` -c 'from sign_token import sign_token; print(sign_token("ada"))'`
 		},
 		"php": func(t *testing.T, s *shop) string {
 			testenv.Program(t, "php")
-			s.save(tutorialPage, "php token.php")
+			s.save("docs/features/tokens.md", "php token.php")
 			return `php -r 'require "token.php"; echo signToken("ada");'`
 		},
 	} {

@@ -38,7 +38,7 @@ func promises() []promise {
 			},
 		},
 		{
-			name: "Expiry", page: "../features/jwt.md",
+			name: "Expiry", page: "../features/tokens.md",
 			text: "An expired token or response of a hook grants nothing, and its subscriptions end. A Centrifuge connection first gets 25 seconds to replace its connection token.",
 			// No test covers an expiry during a read of the store, or a registered token that
 			// expires during a Centrifuge subscription.
