@@ -151,7 +151,7 @@ groups:
           description: >-
             This is more than three times as many as yesterday. If the clients were offline for longer than messages are kept, raise max_stored_per_key or default_expire. If Redis
             was replaced or evicts keys, the messages that it held are lost.
-          manual: docs/reference/guarantees.md#how-long-messages-are-kept
+          manual: docs/features/namespaces.md#retention
 
       - alert: GopushCertificateMissing
         expr: gopush_certificate_missing == 1

@@ -132,7 +132,7 @@ func promises() []promise {
 			),
 		},
 		{
-			name: "Deletion", page: "#how-long-messages-are-kept",
+			name: "Deletion", page: "../features/namespaces.md#retention",
 			text: "No later read returns or counts a deleted, expired, replaced or cancelled message.",
 			// On some paths, other tests cover texts in events
 			// (TestDeletedTextsAndErasedUsersLeaveTheEvents).
