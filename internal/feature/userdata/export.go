@@ -12,7 +12,7 @@ import (
 	"gopush/internal/message"
 )
 
-// A line is one line of an export. The page docs/reference/users.md describes the types.
+// A line is one line of an export. The page docs/features/users.md describes the types.
 type line struct {
 	Type string `json:"type"`
 	Key  string `json:"key,omitempty"`

@@ -15,7 +15,7 @@ type Set struct {
 	Feature  string // the folder of the code that writes the set, relative to internal
 	Lifetime string // how long an item is kept
 	Erasure  Erasure
-	// Remains is the beginning of the row in docs/reference/users.md that names what an erasure
+	// Remains is the beginning of the row in docs/features/users.md that names what an erasure
 	// leaves. It is set only with Kept.
 	Remains string
 }

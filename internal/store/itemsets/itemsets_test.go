@@ -53,7 +53,7 @@ func TestEverySetInTheSourceIsListed(t *testing.T) {
 func TestManualNamesWhatAnErasureKeeps(t *testing.T) {
 	testenv.RepetitionWithRace(t)
 	t.Parallel()
-	manual, err := os.ReadFile("../../../docs/reference/users.md")
+	manual, err := os.ReadFile("../../../docs/features/users.md")
 	if err != nil {
 		t.Fatal(err)
 	}
