@@ -21,7 +21,7 @@ var exceptions = []exception{
 	},
 	{
 		text: "Notifications to phones and browsers continue if the credential only identified the user.",
-		page: "reference/notifications.md", quote: "A JWT or a response of the connect hook that only identifies the user expires, or the JWT's signing key is withdrawn. | Nothing changes.",
+		page: "features/webpush.md", quote: "A JWT or a response of the connect hook that only identifies the user expires, or the JWT's signing key is withdrawn. | Nothing changes.",
 		checks: checks(`expiry/(user-jwt|user-jwt-with-hook|connect-hook)/(webpush|phone)/idle`, `revocation/(user-jwt|subscribe-hook)/(webpush|phone)/idle`),
 	},
 	{
