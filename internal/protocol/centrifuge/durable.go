@@ -17,7 +17,7 @@ import (
 	"gopush/internal/protocol/durablestreams"
 )
 
-// A client can read durable streams on its connection; see docs/reference/streams.md. It subscribes
+// A client can read durable streams on its connection; see docs/features/streams.md. It subscribes
 // to the stream's key, which decides its access and delivers the new parts. It asks for the stored
 // parts with readMethod. Each part names its offsets, so the client notices a missing part, and the
 // node keeps no state for a reader besides the subscription.

@@ -1,5 +1,5 @@
 // Package durablestreams serves streams at /v1/stream/KEY, in the HTTP protocol Durable Streams.
-// docs/reference/streams.md describes it. Package streams keeps the streams and enforces their
+// docs/features/streams.md describes it. Package streams keeps the streams and enforces their
 // rules.
 //
 //	PUT, POST, DELETE ─> net/http ─────> write.go ─┬─> package streams

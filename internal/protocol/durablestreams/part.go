@@ -13,7 +13,7 @@ import (
 )
 
 // A part is a JSON object with the data of a stream between two offsets, for a protocol that
-// carries many streams on one connection. docs/reference/streams.md lists its members. The offsets
+// carries many streams on one connection. docs/features/streams.md lists its members. The offsets
 // are those of this package, so a reader can change between protocols.
 
 // AppendPart appends the part for a page that was read from the given offset, as one line. It
