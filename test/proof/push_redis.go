@@ -9,7 +9,7 @@ import (
 )
 
 // pushXAdd pushes with XADD and EXPIRE, or with PUBLISH if the message is unstored. See
-// docs/reference/redis.md.
+// docs/features/redis.md.
 func pushXAdd(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id int64, err error) {
 	if !m.stored {
 		return pushPublish(ctx, p, n, key, m)
@@ -25,7 +25,7 @@ func pushXAdd(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id
 	return message.ParseID(v.text)
 }
 
-// pushPublish pushes with PUBLISH, which returns no message ID. See docs/reference/redis.md.
+// pushPublish pushes with PUBLISH, which returns no message ID. See docs/features/redis.md.
 func pushPublish(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id int64, err error) {
 	_, err = p.callRedis(ctx, n, "PUBLISH", key.name, m.payload())
 	return 0, err

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -113,14 +112,11 @@ func (g *redisTarget) readChecks(stdout io.Reader, stdin io.Writer, output io.Wr
 // The table in the manual lists the tested clients with their versions.
 func TestDocsRedisTable(t *testing.T) {
 	t.Parallel()
-	var page string
-	for _, name := range []string{"features/redis.md", "reference/redis.md"} {
-		text, err := os.ReadFile(filepath.Join("../..", "docs", name))
-		if err != nil && !os.IsNotExist(err) {
-			t.Fatal(err)
-		}
-		page += string(text)
+	text, err := os.ReadFile("../../docs/features/redis.md")
+	if err != nil {
+		t.Fatal(err)
 	}
+	page := string(text)
 	modules, err := os.ReadFile("../../go.mod")
 	if err != nil {
 		t.Fatal(err)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// difference is an intentional deviation of gopush from Redis 7.0. See docs/reference/redis.md.
+// difference is an intentional deviation of gopush from Redis 7.0. See docs/features/redis.md.
 type difference struct {
 	command   string // the name of the affected command; "" means all
 	what, why string

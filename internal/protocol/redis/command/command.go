@@ -8,7 +8,7 @@
 //
 // A command never blocks and does no I/O. If it has to wait, it returns a Step, which the owner of
 // the connection applies. Replies and errors are those of Redis 7.0, except where
-// docs/reference/redis.md says otherwise. The package does not depend on sockets, event loops or
+// docs/features/redis.md says otherwise. The package does not depend on sockets, event loops or
 // stores.
 package command
 

@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-// docs/reference/redis.md must list every command, supported or refused. A subcommand must appear
+// docs/features/redis.md must list every command, supported or refused. A subcommand must appear
 // in the table row of its command.
 func TestEveryCommandIsInTheManual(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../../docs/reference/redis.md")
+	page, err := os.ReadFile("../../../../docs/features/redis.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestEveryCommandIsInTheManual(t *testing.T) {
 	for _, c := range commands {
 		names := strings.Split(strings.ToUpper(c.fullName), "|")
 		if !has(names) {
-			t.Errorf("docs/reference/redis.md has no row for %s", strings.Join(names, " "))
+			t.Errorf("docs/features/redis.md has no row for %s", strings.Join(names, " "))
 		}
 	}
 }

@@ -132,7 +132,7 @@ func (a *xaddOptions) parseExpire(arg []byte) (problem string) {
 	return ""
 }
 
-// parseID parses and validates the ID argument. docs/reference/redis.md, "IDs", describes the valid
+// parseID parses and validates the ID argument. docs/features/redis.md, "IDs", describes the valid
 // IDs.
 func (a *xaddOptions) parseID(arg []byte) (problem string) {
 	if string(arg) == "*" {
