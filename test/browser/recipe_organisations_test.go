@@ -69,7 +69,7 @@ func (p *tab) awaitBadges(want string) {
 }
 
 func TestOrganisationsRecipe(t *testing.T) {
-	const page = "docs/recipes/organisations.md"
+	const page = "docs/recipes/announcements.md"
 	const budget, draft, closed = "Approve the budget.", "Review the draft.", "We are closed on Friday."
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := newShop(t)
