@@ -29,6 +29,11 @@ func TestCommandsHaveTheFlagsOfTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	examples, err := filepath.Glob("../../examples/*/README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages = append(pages, examples...)
 	checked := 0
 	for _, page := range append(pages, "../../README.md") {
 		content, err := os.ReadFile(page)

@@ -56,7 +56,7 @@ func TestRecipeForPreferences(t *testing.T) {
 func TestRecipeForADigest(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "node")
-	const page = "docs/recipes/digest.md"
+	const page = "examples/digest/README.md"
 	modules, _ := filepath.Abs("../clients/tutorial/node_modules")
 	testenv.File(t, "the JavaScript package", modules)
 	dir := t.TempDir()

@@ -8,7 +8,7 @@ import (
 )
 
 func TestDjangoRecipe(t *testing.T) {
-	const page = "docs/recipes/django.md"
+	const page = "examples/django/README.md"
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		testenv.File(t, "the element in the Python package", "../../sdk/python/src/gopush/static/gopush.js")
 		s := newPythonShop(t, page)

@@ -37,7 +37,7 @@ func newPythonShop(t *testing.T, page string) *shop {
 }
 
 func TestFastAPIRecipe(t *testing.T) {
-	const page = "docs/recipes/fastapi.md"
+	const page = "examples/fastapi/README.md"
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s, model := newPythonShop(t, page), newMockModel(t)
 		var breaksOff atomic.Bool

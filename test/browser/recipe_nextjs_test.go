@@ -15,7 +15,7 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-const nextPage = "docs/recipes/nextjs.md"
+const nextPage = "examples/nextjs/README.md"
 
 // nextApp is the running app of the Next.js recipe.
 type nextApp struct {

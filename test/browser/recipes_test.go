@@ -156,7 +156,7 @@ func TestInboxRecipe(t *testing.T) {
 }
 
 func TestChatRecipe(t *testing.T) {
-	const page = "docs/recipes/chat.md"
+	const page = "examples/small-chat/README.md"
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := newShop(t)
 		s.save(page, "toml gopush.toml", "html public/chat.html")
@@ -182,7 +182,7 @@ func TestChatRecipe(t *testing.T) {
 		say(ada, "ada", "Mine comes today.")
 		ada.awaitList("#members", "ada, ben")
 		ada.resize(580, 330)
-		ada.saveScreenshot("docs/recipes/chat.png")
+		ada.saveScreenshot("examples/small-chat/screenshot.png")
 
 		say(ben, "ben", "<b>not HTML</b>")
 		s.whileOffline(ada, func() {

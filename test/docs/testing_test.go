@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	goPage      = "docs/start/go.md"
+	goPage      = "examples/go/README.md"
 	testingPage = "docs/start/testing.md"
 )
 
