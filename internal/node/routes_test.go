@@ -15,7 +15,7 @@ import (
 // The manual's list of paths that a proxy must forward covers every public route, and nothing else.
 func TestPathsToForwardMatchTheRoutes(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../docs/operate/run.md")
+	manual, err := os.ReadFile("../../docs/operate/https.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,11 +29,11 @@ func TestPathsToForwardMatchTheRoutes(t *testing.T) {
 			return strings.HasPrefix(path+"/", strings.TrimSuffix(listed[1], "/")+"/")
 		})
 		if len(uncovered) == before {
-			t.Errorf("docs/operate/run.md lists %s, which has no route", listed[1])
+			t.Errorf("docs/operate/https.md lists %s, which has no route", listed[1])
 		}
 	}
 	if len(uncovered) > 0 {
-		t.Errorf("docs/operate/run.md does not tell proxies to forward %v", uncovered)
+		t.Errorf("docs/operate/https.md does not tell proxies to forward %v", uncovered)
 	}
 }
 

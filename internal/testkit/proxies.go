@@ -35,7 +35,7 @@ func runProxy(t *testing.T, cmd *exec.Cmd, addrs ...string) *server.Process {
 	return p
 }
 
-// DocumentedProxy is a running proxy with a configuration from docs/operate/run.md.
+// DocumentedProxy is a running proxy with a configuration from docs/operate/https.md.
 type DocumentedProxy struct {
 	Addr string
 	Logs func() string // returns everything that the proxy has logged
@@ -47,7 +47,7 @@ func StartDocumentedNginx(t *testing.T, node string) DocumentedProxy {
 	t.Helper()
 	dir, addr := t.TempDir(), testenv.FreeAddress(t)
 	site := strings.NewReplacer("listen 443 ssl http2;", "listen "+addr+";", "ssl_certificate ", "#", "ssl_certificate_key ", "#", "/var/log/nginx/", dir+"/", "127.0.0.1:6969", node).
-		Replace(DocsBlock(t, "docs/operate/run.md", "nginx proxy"))
+		Replace(DocsBlock(t, "docs/operate/https.md", "nginx proxy"))
 	RunNginx(t, dir, site, addr)
 	return DocumentedProxy{addr, func() string {
 		all := ""
@@ -83,6 +83,6 @@ func StartDocumentedHAProxy(t *testing.T, node string) DocumentedProxy {
 	t.Helper()
 	addr := testenv.FreeAddress(t)
 	config := strings.NewReplacer("bind :443 ssl crt /etc/haproxy/push.pem alpn h2,http/1.1", "bind "+addr, "log /dev/log", "log stdout format raw", "127.0.0.1:6969", node).
-		Replace(DocsBlock(t, "docs/operate/run.md", "haproxy proxy"))
+		Replace(DocsBlock(t, "docs/operate/https.md", "haproxy proxy"))
 	return DocumentedProxy{addr, RunHAProxy(t, config, addr).Output}
 }

@@ -80,8 +80,11 @@ func (s *freshServer) run(script string) string {
 	return testkit.RunToEnd(s.t, s.command(script))
 }
 
-func (s *freshServer) block(fence string) string {
-	return s.adapt.Replace(testkit.DocsBlock(s.t, httpsPage, fence))
+func (s *freshServer) block(fence string) string { return s.blockOf(httpsPage, fence) }
+
+// blockOf is like block, but reads any page.
+func (s *freshServer) blockOf(page, fence string) string {
+	return s.adapt.Replace(testkit.DocsBlock(s.t, page, fence))
 }
 
 func TestDocsFromNewServerToMessageOverHTTPS(t *testing.T) {
@@ -116,7 +119,7 @@ func TestDocsFromNewServerToMessageOverHTTPS(t *testing.T) {
 
 	s.run(`curl "http://$GOPUSH_ADMIN/" | grep https://` + testkit.CADomain) // The console's samples use this URL.
 
-	_, backup, _ := strings.Cut(s.block("text cron"), " root ")
+	_, backup, _ := strings.Cut(s.blockOf("docs/operate/backup.md", "text cron"), " root ")
 	s.run("touch -d '9 days ago' var/backups/gopush-old.backup\n" + backup +
 		"test ! -e var/backups/gopush-old.backup; gopush restore var/backups/* --data restored")
 }

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// The proxies of docs/operate/run.md forward clients and never log a token, even while the node is
+// The proxies of docs/operate/https.md forward clients and never log a token, even while the node is
 // down.
 func TestDocsProxyLogs(t *testing.T) {
 	t.Parallel()

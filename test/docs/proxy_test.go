@@ -14,13 +14,13 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// TestDocsHAProxy runs the HAProxy configuration of docs/operate/run.md with a test certificate.
+// TestDocsHAProxy runs the HAProxy configuration of docs/operate/https.md with a test certificate.
 func TestDocsHAProxy(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "haproxy")
 	m := newSandbox(t)
 	cert, key, _ := testkit.SelfSigned(t, m.dir)
-	config := strings.ReplaceAll(testkit.DocsBlock(t, "docs/operate/run.md", "haproxy proxy"), "/etc/haproxy/push.pem", filepath.Join(m.dir, "both.pem"))
+	config := strings.ReplaceAll(testkit.DocsBlock(t, "docs/operate/https.md", "haproxy proxy"), "/etc/haproxy/push.pem", filepath.Join(m.dir, "both.pem"))
 	if err := os.WriteFile(filepath.Join(m.dir, "haproxy.cfg"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -49,11 +49,11 @@ func TestDocsProxiesSpeakHTTP2(t *testing.T) {
 	for name, run := range map[string]func(t *testing.T, addr string){
 		"nginx": func(t *testing.T, addr string) {
 			site := strings.NewReplacer("listen 443", "listen "+addr, "/etc/nginx/push.pem", cert, "/etc/nginx/push.key", key, "/var/log/nginx", t.TempDir(), "127.0.0.1:6969", n.Public[0])
-			testkit.RunNginx(t, t.TempDir(), site.Replace(testkit.DocsBlock(t, "docs/operate/run.md", "nginx proxy")), addr)
+			testkit.RunNginx(t, t.TempDir(), site.Replace(testkit.DocsBlock(t, "docs/operate/https.md", "nginx proxy")), addr)
 		},
 		"haproxy": func(t *testing.T, addr string) {
 			config := strings.NewReplacer("bind :443", "bind "+addr, "/etc/haproxy/push.pem", both, "log /dev/log", "log stdout format raw", "127.0.0.1:6969", n.Public[0])
-			testkit.RunHAProxy(t, config.Replace(testkit.DocsBlock(t, "docs/operate/run.md", "haproxy proxy")), addr)
+			testkit.RunHAProxy(t, config.Replace(testkit.DocsBlock(t, "docs/operate/https.md", "haproxy proxy")), addr)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
