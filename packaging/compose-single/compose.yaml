@@ -1,4 +1,4 @@
-# One gopush node with its embedded store, alongside your app. docs/operate/docker.md explains how to
+# One gopush node with its embedded store, alongside your app. docs/operate/containers.md explains how to
 # build the image and create the secrets, and how to back up, restore and upgrade the node.
 
 services:

@@ -1,4 +1,4 @@
-# Three gopush nodes with PostgreSQL, behind HAProxy. docs/operate/deploy.md explains how to create the two
+# Three gopush nodes with PostgreSQL, behind HAProxy. docs/operate/containers.md explains how to create the two
 # secrets and start the cluster.
 
 name: gopush

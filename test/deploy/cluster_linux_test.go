@@ -14,7 +14,7 @@ import (
 )
 
 // page is the page of the manual whose commands the tests run.
-const page = "docs/operate/deploy.md"
+const page = "docs/operate/containers.md"
 
 // runDocsBlock runs a block of shell commands from the manual in dir.
 func runDocsBlock(t *testing.T, dir, fence string, replace ...string) {

@@ -28,7 +28,7 @@ func TestComposeForOneNodeHasTheSettingsOfInit(t *testing.T) {
 		t.Errorf("without secrets, Compose prints\n%s\nwant a refusal", out)
 	}
 
-	app.Run("sh", "-ec", testkit.DocsBlock(t, "docs/operate/docker.md", "sh secrets"))
+	app.Run("sh", "-ec", testkit.DocsBlock(t, "docs/operate/containers.md", "sh secrets"))
 	var project composeProject
 	if err := json.Unmarshal([]byte(app.Run(compose, "config", "--format", "json")), &project); err != nil {
 		t.Fatal(err)

@@ -17,9 +17,9 @@ func TestComposeClusterSurvivesTheLossOfANode(t *testing.T) {
 	g.run(installCommand)
 	g.run("sh /standins/import.sh")
 
-	g.runManual("deploy.md", "compose-secrets")
+	g.runManual("containers.md", "compose-secrets")
 	// The manual's last command is a subscriber, which does not end.
-	commands := strings.Split(strings.TrimSpace(testkit.DocsBlock(t, "docs/operate/deploy.md", "sh compose")), "\n")
+	commands := strings.Split(strings.TrimSpace(testkit.DocsBlock(t, "docs/operate/containers.md", "sh compose")), "\n")
 	for _, command := range commands[:len(commands)-1] {
 		g.run(command)
 	}
@@ -74,7 +74,7 @@ func TestImageReturnsWithItsVolumeAfterAReboot(t *testing.T) {
 	t.Parallel()
 	g := startGuest(t)
 	g.run(installCommand)
-	g.runManual("run.md", "image")
+	g.runManual("containers.md", "image")
 	// The demo needs no text of the system. The image has none, and neither has Windows.
 	g.run("podman run --rm --tmpfs /tmp gopush demo --devices 10 --lines 20")
 

@@ -16,12 +16,12 @@ printf 'SETTING_OF_THE_APP=1' >.env
 tar -chf /tmp/app.tar /bin/{sh,sleep,curl} $(ldd /bin/{sh,sleep,curl} | grep -o '/[^ ]* (' | tr -d '(' | sort -u)
 docker import -c 'ENV PATH=/bin' /tmp/app.tar app-base`
 
-// TestComposeRunsOneNodeForItsWholeLife follows docs/operate/docker.md. It begins with the binary
+// TestComposeRunsOneNodeForItsWholeLife follows docs/operate/containers.md. It begins with the binary
 // of the last release, so that the upgrade and the rollback change the version.
 func TestComposeRunsOneNodeForItsWholeLife(t *testing.T) {
 	t.Parallel()
 	g := startGuest(t)
-	block := func(name string) string { return testkit.DocsBlock(t, "docs/operate/docker.md", "sh "+name) }
+	block := func(name string) string { return testkit.DocsBlock(t, "docs/operate/containers.md", "sh "+name) }
 	const (
 		exec      = "docker compose exec gopush /gopush "
 		subscribe = "GOPUSH_TOKEN=$(" + exec + "token --jwt --user 42) gopush sub --after 0 'inbox:#42'"

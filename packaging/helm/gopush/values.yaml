@@ -1,4 +1,4 @@
-# docs/operate/deploy.md explains how to install this chart.
+# docs/operate/containers.md explains how to install this chart.
 
 replicas: 3
 
