@@ -92,7 +92,7 @@ groups:
           summary: '{{ $labels.instance }} is close to its connection limit'
           description: >-
             At the limit, new clients are refused. Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node. The default of max_connections also depends on the memory.
-          manual: docs/operate/run.md#plan-memory-and-disk
+          manual: docs/operate/capacity.md#plan-memory-and-disk
 
       - alert: GopushMemoryNearLimit
         expr: gopush_memory_bytes > 0.8 * gopush_memory_max_bytes
@@ -103,7 +103,7 @@ groups:
           description: >-
             At the limit, the connections that use the most memory are closed. Run "gopush connections --slow" to list the slow clients. Raise max_memory_bytes if the machine has more
             memory, or lower max_pending_bytes.
-          manual: docs/operate/run.md#slow-clients
+          manual: docs/operate/capacity.md#slow-clients
 
       - alert: GopushLimitNear
         expr: gopush_limit_near == 1
@@ -136,7 +136,7 @@ groups:
           summary: '{{ $labels.instance }} disconnects {{ $value | humanize }} slow clients per minute'
           description: >-
             These clients do not read as fast as messages are pushed. The log names some of their keys. Push less to those keys, or raise the limit that the status names.
-          manual: docs/operate/run.md#slow-clients
+          manual: docs/operate/capacity.md#slow-clients
 
       # Some gap notices are normal: clients return late, or ask for all messages of a key whose oldest messages have expired.
       # This alert therefore compares the total of all nodes with the same hour yesterday.
@@ -212,7 +212,7 @@ groups:
           summary: 'The log of {{ $labels.instance }} has lost lines'
           description: >-
             Repair the program or the disk that takes the node's standard error, or raise log_level.
-          manual: docs/operate/run.md#watch-it
+          manual: docs/operate/capacity.md#monitor-a-node
 
       - alert: GopushTokenKeysFail
         expr: gopush_jwt_keys_failing == 1

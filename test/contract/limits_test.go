@@ -31,7 +31,7 @@ func sendOversizedInput(c *cell) {
 
 const (
 	maxMemoryBytes = 16 << 20
-	plannedBytes   = 2*maxMemoryBytes + 16<<20 // with cache_bytes, as docs/operate/run.md says
+	plannedBytes   = 2*maxMemoryBytes + 16<<20 // with cache_bytes, as docs/operate/capacity.md says
 	// stalledClients hold more than plannedBytes if each has its own copy of a large message.
 	stalledClients = 72
 )

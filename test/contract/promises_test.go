@@ -171,7 +171,7 @@ func promises() []promise {
 			},
 		},
 		{
-			name: "Limits", page: "../operate/run.md#plan-memory-and-disk",
+			name: "Limits", page: "../operate/capacity.md#plan-memory-and-disk",
 			text: "Oversized input is refused, and stalled clients stay within the planned memory.",
 			// No test covers other input than keys and messages, long lists of members, or notices
 			// for stalled clients.

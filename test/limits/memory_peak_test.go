@@ -16,7 +16,7 @@ import (
 
 const (
 	peakClients = 150
-	plannedPeak = 2*32<<20 + 16<<20 // with cache_bytes, as docs/operate/run.md says
+	plannedPeak = 2*32<<20 + 16<<20 // with cache_bytes, as docs/operate/capacity.md says
 )
 
 func startPeakNode(t *testing.T, flags ...string) *testkit.Node {
