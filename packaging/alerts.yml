@@ -182,7 +182,7 @@ groups:
           summary: 'A certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}'
           description: >-
             Replace the certificate files. The node loads the new files without a reload. With acme, see the problem acme_fails.
-          manual: docs/operate/run.md#change-secrets
+          manual: docs/operate/security.md#rotate-api-keys-and-other-secrets
 
       - alert: GopushCertificateFlawed
         expr: gopush_certificate_flawed == 1
