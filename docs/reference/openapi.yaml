@@ -2500,7 +2500,7 @@ components:
           description: The consumer group that has missed the events
           type: string
 
-    # docs/reference/operators.md explains the members of the following schemas.
+    # docs/operate/console.md explains the members of the following schemas.
     Rights:
       type: object
       required: [rights]

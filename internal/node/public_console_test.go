@@ -13,7 +13,7 @@ import (
 // documentedConsoleRoutes returns the methods of each path that the manual lists below /console.
 func documentedConsoleRoutes(t *testing.T) map[string][]string {
 	t.Helper()
-	manual, err := os.ReadFile("../../docs/reference/http.md")
+	manual, err := os.ReadFile("../../docs/operate/console.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -194,7 +194,7 @@ func promises() []promise {
 			}},
 		},
 		{
-			name: "Status", page: "operators.md#status",
+			name: "Status", page: "../operate/console.md#status",
 			text: "The status report lists a hook, webhook or push service that keeps failing.",
 			// No test covers more than one path for each of them.
 			scenarios: []scenario{
