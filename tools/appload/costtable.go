@@ -135,7 +135,7 @@ func campaignTable() costTable {
 	phone := measurement{"campaign:4000", "push and notify a phone"}
 	titles := map[string]string{"pebble": "Embedded", "redis": "Redis", "postgres": "PostgreSQL"}
 
-	t := costTable{page: "docs/operate/grow.md", stores: []string{"pebble", "redis", "postgres"}, rows: []measurement{phone}}
+	t := costTable{page: generated.SummaryPage, stores: []string{"pebble", "redis", "postgres"}, rows: []measurement{phone}}
 	t.format = func(c costs) [][]string {
 		rows := [][]string{{"Store", "Leader, for each phone (ms)", "Store, for each phone (ms)", "A million phones, with one core each"}}
 		for _, store := range t.stores {
