@@ -372,7 +372,7 @@ groups:
           summary: 'Timed work is overdue at {{ $labels.instance }}'
           description: >-
             "gopush top" names the queue and the cause. Repair the store, the link to the other node or the push service. The work waits in the store, and none is lost.
-          manual: docs/reference/failures.md#the-leader
+          manual: docs/operate/failures.md#the-leader
 
       - alert: GopushReloadFailed
         expr: gopush_config_reload_failed == 1
