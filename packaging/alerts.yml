@@ -436,7 +436,7 @@ groups:
           summary: 'The Redis server of {{ $labels.instance }} is configured to delete messages when its memory is full'
           description: >-
             Set maxmemory-policy to noeviction in Redis, and give Redis more memory if gopush_redis_evicted_keys grows.
-          manual: docs/reference/guarantees.md#with-redis
+          manual: docs/operate/redis.md#make-redis-durable
 
       - alert: GopushPostgresShared
         expr: gopush_postgres_foreign_nodes > 0
