@@ -155,7 +155,7 @@
 // server confirms no commit until its new standby is connected. Faults of the nodes overlap those
 // of the database. The next fault of the database waits until two nodes have committed, because a
 // failover that no node can confirm causes gap notices; see
-// docs/operate/postgres-failover.md#how-nodes-detect-a-loss. A failover follows one of these
+// docs/operate/postgres.md#how-nodes-detect-a-loss. A failover follows one of these
 // events:
 //
 //   - The primary is killed or frozen.

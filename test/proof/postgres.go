@@ -127,7 +127,7 @@ func (p *Postgres) failOver(ctx context.Context) error {
 
 // awaitCommits waits until two nodes have committed on the present primary. A fault may end one of
 // them, and the other can still confirm that the next failover has lost nothing. Without such a
-// node, clients would rightly get gap notices. See docs/operate/postgres-failover.md.
+// node, clients would rightly get gap notices. See docs/operate/postgres.md.
 func (p *Postgres) awaitCommits(ctx context.Context) error {
 	client := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	committed := map[*Node]bool{}
