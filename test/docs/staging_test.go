@@ -7,10 +7,10 @@ import (
 	"gopush/internal/testkit"
 )
 
-// The node of docs/operate/staging.md has the messages of production, but refuses its JWTs.
+// The node of docs/operate/backup.md has the messages of production, but refuses its JWTs.
 func TestDocsStaging(t *testing.T) {
 	t.Parallel()
-	const page = "docs/operate/staging.md"
+	const page = "docs/operate/backup.md"
 	m := newSandbox(t)
 	m.run("gopush init")
 	production := m.serve("--config", "gopush.toml")
@@ -18,7 +18,7 @@ func TestDocsStaging(t *testing.T) {
 	m.run("gopush backup --config gopush.toml production.backup")
 	production.Kill()
 
-	script := testkit.DocsBlock(t, page, "sh init") + testkit.DocsBlock(t, page, "sh restore")
+	script := testkit.DocsBlock(t, page, "sh init") + testkit.DocsBlock(t, page, "sh staging")
 	staging := testkit.StartProcess(t, m.command("sh", "-ec", script))
 	staging.Await("Try in another terminal:")
 
