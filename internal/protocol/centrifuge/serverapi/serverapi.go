@@ -1,5 +1,5 @@
 // Package serverapi serves Centrifugo's HTTP server API, so that backends can keep using
-// Centrifugo's libraries. docs/reference/server-api.md lists the methods.
+// Centrifugo's libraries. docs/migrate/centrifugo.md lists the methods.
 //
 //	POST /api/METHOD  {…}                                  ─> {"result":…} or {"error":…}
 //	POST /api/batch   {"commands":[{"METHOD":{…}},…]}      ─> {"replies":[{"METHOD":…},…]}
