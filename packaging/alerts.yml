@@ -282,7 +282,7 @@ groups:
           summary: '{{ $labels.instance }} cannot deliver events to the webhook of a Pusher app'
           description: >-
             Events are given up after 5 minutes. "gopush top" names the app and the cause. Repair the backend, or correct webhook_url and the secret of the app. If the backend cannot handle some kinds of events, leave them out of webhook_events.
-          manual: docs/reference/pusher.md#webhooks
+          manual: docs/migrate/pusher.md#webhooks
 
       - alert: GopushRefreshHookFails
         expr: gopush_hook_refresh_failing == 1

@@ -246,7 +246,7 @@ type Config struct {
 	// Phone apps: docs/features/phones.md.
 	PhoneApps PhoneApps `group:"phones" name:"phone-app" reload:"yes" placeholder:"JSON" help:"Apps whose phones get notifications through APNs, FCM or Expo. In the file, each app is a [[phone_app]] table. The flag and the environment variable take a JSON list, such as [{\"name\":\"expo\",\"service\":\"expo\"}]."`
 
-	// Pusher apps: docs/reference/pusher.md.
+	// Pusher apps: docs/migrate/pusher.md.
 	Pusher PusherApps `group:"pusher" reload:"yes" placeholder:"JSON" help:"Apps for Pusher's libraries and Laravel Echo. In the file, each app is a [[pusher]] table. The flag and the environment variable take a JSON list, such as [{\"id\":\"1\",\"key\":\"app-key\",\"secret\":\"a long secret\"}]."`
 
 	// Namespaces: docs/features/namespaces.md.

@@ -73,7 +73,7 @@ func tableReference(name string) string {
 	if kind == nil {
 		return ""
 	}
-	link := map[string]string{namespaceSetting: "../features/namespaces.md", pusherSetting: "pusher.md", phoneAppSetting: "../features/phones.md"}[name]
+	link := map[string]string{namespaceSetting: "../features/namespaces.md", pusherSetting: "../migrate/pusher.md", phoneAppSetting: "../features/phones.md"}[name]
 	text := fmt.Sprintf("\nA [%s](%s) has these settings:\n\n| Setting | Description | Values |\n| --- | --- | --- |\n", kind.noun, link)
 	for _, field := range settingsOf(kind.fields) {
 		field.Type = field.Type.Elem()

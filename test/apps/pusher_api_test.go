@@ -192,7 +192,7 @@ func TestPusherGetsTheEventsOfTheOutbox(t *testing.T) {
 	s := b.connect(n)
 	s.subscribe("orders", "")
 	db.WaitFor("SELECT to_regclass('gopush.outbox') IS NOT NULL")
-	db.Exec(testkit.DocsBlock(t, "docs/reference/pusher.md", "sql"))
+	db.Exec(testkit.DocsBlock(t, "docs/migrate/pusher.md", "sql"))
 	if got, stored := s.await("created"), n.StoredMessages("pusher:1:orders"); got != `{"id":42}` || len(stored) > 0 {
 		t.Errorf("the client got %s and the store has %v, want the row's payload and nothing", got, stored)
 	}

@@ -26,7 +26,7 @@ var exceptions = []exception{
 	},
 	{
 		text: "A Pusher client that neither signs in nor joins a presence channel is anonymous, and is not affected.",
-		page: "reference/pusher.md", quote: "A client that has not signed in and uses only private channels is anonymous",
+		page: "migrate/pusher.md", quote: "A client that has not signed in and uses only private channels is anonymous",
 		checks: checks(
 			`ban/.*/pusher-anonymous/.*`, `removal/.*/pusher-anonymous/.*`, `erasure/.*/pusher-anonymous/(new|idle|again)`,
 		),

@@ -7,7 +7,7 @@ import (
 )
 
 // newPagePrecaution is the time after a loss of data in which a new Pusher page may get a gap
-// notice; see docs/reference/pusher.md.
+// notice; see docs/migrate/pusher.md.
 const newPagePrecaution = 10 * time.Second
 
 // checkNoticeCoverage checks a client that can learn of a gap only from a gap notice. The client
