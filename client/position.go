@@ -31,7 +31,7 @@ func (s *subscription) registerDevice(ctx context.Context) error {
 // initPosition sets s.lastID, the ID after which delivery begins, from the server's current time.
 // It does nothing if that ID is already known. The server derives message IDs from the same clock,
 // and the IDs of a key only grow. So every message that is pushed later has a higher ID. See
-// docs/reference/gopush-cluster.md.
+// docs/migrate/gopush-cluster.md.
 func (s *subscription) initPosition(ctx context.Context) error {
 	if s.hasPosition {
 		return nil

@@ -11,7 +11,7 @@ import (
 )
 
 // These are the error codes in the ret field of gopush-cluster's responses.
-// docs/reference/gopush-cluster.md describes the paths.
+// docs/migrate/gopush-cluster.md describes the paths.
 const (
 	retNoNode    = 1001
 	retParameter = 65534

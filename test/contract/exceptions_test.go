@@ -43,7 +43,7 @@ var exceptions = []exception{
 	},
 	{
 		text: "`/1/msg/get` reports a gap only in a header, and only before a message that it returns.",
-		page: "reference/gopush-cluster.md", quote: "A response does not report missing messages after its last one",
+		page: "migrate/gopush-cluster.md", quote: "A response does not report missing messages after its last one",
 		checks: checks(`loss/trimmed/(msg-get|msg-get-old)/nothing-left`),
 	},
 	{

@@ -70,7 +70,7 @@ func classifyHTTPError(status int, body []byte) error {
 }
 
 // pushGopushCluster pushes with POST /1/admin/push/private, which returns no message ID. See
-// docs/reference/gopush-cluster.md.
+// docs/migrate/gopush-cluster.md.
 func pushGopushCluster(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id int64, err error) {
 	target := fmt.Sprintf("http://%s/1/admin/push/private?key=%s&expire=%d", n.Admin, url.QueryEscape(key.name), m.expire)
 	status, body, err := p.post(ctx, target, m)

@@ -28,6 +28,7 @@ func TestMigrationGuideMapsEverySettingOfComet(t *testing.T) {
 		proto bufio.instance bufio.num tcp.keepalive maxsubscriber bucket auth msgbuf.num`
 	pages := readPages(t)
 	_, table, _ := strings.Cut(pages["docs/migrate/gopush-cluster.md"], "\n## Settings\n")
+	table, _, _ = strings.Cut(table, "\n## ")
 	var from, to string
 	for row := range strings.Lines(table) {
 		if cells := strings.Split(row, " | "); len(cells) == 3 {

@@ -8,7 +8,7 @@ import (
 	"gopush/internal/message"
 )
 
-// cometService implements the service CometRPC. See docs/reference/gopush-cluster.md.
+// cometService implements the service CometRPC. See docs/migrate/gopush-cluster.md.
 type cometService struct{ s *Server }
 
 // New registers a token for a key.

@@ -1,5 +1,5 @@
 // Package legacyrpc serves gopush-cluster's net/rpc services CometRPC and MessageRPC
-// (docs/reference/gopush-cluster.md). A web process of gopush-cluster that watches the same
+// (docs/migrate/gopush-cluster.md). A web process of gopush-cluster that watches the same
 // ZooKeeper can thus push through gopush nodes and read the messages that they stored.
 //
 //	conn ─> frames: lengths, types ─> gob ─> net/rpc ─> comet, messages ─> Keys, Tokens

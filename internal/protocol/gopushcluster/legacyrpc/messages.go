@@ -10,7 +10,7 @@ import (
 	"gopush/internal/message"
 )
 
-// messageService implements the service MessageRPC. See docs/reference/gopush-cluster.md.
+// messageService implements the service MessageRPC. See docs/migrate/gopush-cluster.md.
 type messageService struct{ s *Server }
 
 // SavePrivate stores a message.
