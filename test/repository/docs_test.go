@@ -126,21 +126,18 @@ func TestCitedPagesExist(t *testing.T) {
 	}
 }
 
-// The sidebar of the website is built from the indexes, so a page that they omit cannot be found.
-func TestEveryPageIsInAnIndex(t *testing.T) {
+// The sidebar of the website is built from the index, so a page that it omits cannot be found.
+func TestEveryPageIsInTheIndex(t *testing.T) {
 	t.Parallel()
+	const index = "docs/README.md"
 	pages := readPages(t)
-	listed := []string{"docs/README.md"}
-	for name, page := range pages {
-		for _, entry := range indexEntry.FindAllStringSubmatch(page, -1) {
-			if strings.HasPrefix(name, "docs/") && path.Base(name) == "README.md" {
-				listed = append(listed, path.Join(path.Dir(name), entry[1]))
-			}
-		}
+	listed := []string{index}
+	for _, entry := range indexEntry.FindAllStringSubmatch(pages[index], -1) {
+		listed = append(listed, path.Join("docs", entry[1]))
 	}
 	for name := range pages {
 		if strings.HasPrefix(name, "docs/") && !slices.Contains(listed, name) {
-			t.Errorf("%s needs a row in the README.md of its section", name)
+			t.Errorf("%s needs a row in %s", name, index)
 		}
 	}
 }

@@ -5,13 +5,12 @@ import { posix } from "node:path";
 const indexEntry = /^[|-] \[([^\]]+)\]\(([^)#]+\.md)\)(?: \| (.*) \|$)?/gm;
 
 /**
- * Returns the sidebar: the sections in the index of the manual, each with the pages in its own
- * index.
+ * Returns the sidebar: the sections in the index of the manual, each with its pages.
  * @param {string} repository
  */
 export function readSidebar(repository) {
   return readSections(repository).map((section, i) => ({
-    ...toItem(section),
+    text: section.title,
     collapsed: i > 0,
     items: section.pages.map(toItem),
   }));
@@ -22,20 +21,18 @@ export function readSidebar(repository) {
  * @param {string} repository
  */
 export function readSections(repository) {
-  const sections = readIndex(repository, "docs/README.md").filter(({ page }) => page.endsWith("/README.md"));
-  return sections.map((section) => ({ ...section, pages: readIndex(repository, section.page) }));
+  const [, ...sections] = readFileSync(repository + "docs/README.md", "utf8").split(/^## /m);
+  return sections
+    .map((text) => ({ title: text.split("\n")[0], pages: parseEntries(text) }))
+    .filter(({ pages }) => pages.length > 0);
 }
 
-/**
- * @param {string} repository
- * @param {string} index
- */
-function readIndex(repository, index) {
-  const entries = readFileSync(repository + index, "utf8").matchAll(indexEntry);
-  return Array.from(entries, ([, title, target, summary = ""]) => ({
+/** @param {string} section */
+function parseEntries(section) {
+  return Array.from(section.matchAll(indexEntry), ([, title, target, summary = ""]) => ({
     title,
     summary,
-    page: posix.join(posix.dirname(index), target),
+    page: posix.join("docs", target),
   }));
 }
 
