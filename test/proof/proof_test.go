@@ -237,7 +237,7 @@ func binaryUnderTest(t *testing.T, withFaults bool) string {
 	return server.Binary(t)
 }
 
-// The tables in docs/internals/reliability.md must match testdata/results.jsonl.
+// The totals in docs/internals/reliability.md must match testdata/results.jsonl.
 func TestTablesMatchResults(t *testing.T) {
 	t.Parallel()
 	s, err := proof.ReadSummary(filepath.Join("testdata", "results.jsonl"))
@@ -255,14 +255,14 @@ func TestTablesMatchResults(t *testing.T) {
 	if !ok || !ok2 {
 		t.Fatalf("%s has no place for the results", page)
 	}
-	want := before + begin + s.Tables() + end + after
+	want := before + begin + s.Totals() + end + after
 	if *update {
 		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if want != string(text) {
-		t.Errorf("%s has tables that do not match test/proof/testdata/results.jsonl: run go test ./test/proof -run Tables -update", page)
+		t.Errorf("%s has totals that do not match test/proof/testdata/results.jsonl: run go test ./test/proof -run Tables -update", page)
 	}
 }
 
-var update = flag.Bool("update", false, "write the tables of docs/internals/reliability.md")
+var update = flag.Bool("update", false, "write the totals of docs/internals/reliability.md")
