@@ -1,4 +1,4 @@
-"""Measures the package against a real node. See docs/internals/benchmarks.md."""
+"""Measures the package against a real node. See bench/README.md."""
 
 import argparse
 import asyncio
