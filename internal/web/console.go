@@ -35,7 +35,7 @@ func consolePolicy() string {
 }
 
 // addSlashScript is the only inline script of the console. It adds a final slash to the page's URL.
-// The console uses relative URLs, so that a proxy can serve it below a prefix such as /gopush/.
+// The console uses relative URLs, so that a proxy can serve it below any prefix.
 // These URLs resolve correctly only if the page's URL ends in a slash, and behind a proxy the node
 // cannot see whether it does.
 const addSlashScript = `if (!location.pathname.endsWith("/")) location.pathname += "/";`

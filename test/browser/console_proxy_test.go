@@ -38,7 +38,7 @@ func (p *tab) pushAndReceive() {
 // without a trailing slash, and rewrites the Host header. The function "change" can then modify the
 // forwarded request.
 func prefixProxy(n *testkit.Node, change func(*httputil.ProxyRequest)) http.Handler {
-	return http.StripPrefix("/gopush", &httputil.ReverseProxy{
+	return http.StripPrefix("/push-console", &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Path = cmp.Or(r.Out.URL.Path, "/")
 			r.SetURL(&url.URL{Scheme: "http", Host: n.Admin[0]})
@@ -69,7 +69,7 @@ func consoleBehindNginx(t *testing.T, b *browser) {
 	testkit.RunNginx(t, dir, "access_log off; server { listen "+addr+"; auth_basic tools; auth_basic_user_file "+users+";\n"+location+"}\n", addr)
 
 	p := b.newConsoleTab(t)
-	p.navigate("http://ada:password@" + addr + "/gopush/") // the browser remembers the password
+	p.navigate("http://ada:password@" + addr + "/push-console/") // the browser remembers the password
 	p.awaitText("main", "This listener needs an API key")
 	// The node's refusals must not make the browser forget the proxy's password.
 	p.fill("#secret", "wrong")
@@ -77,7 +77,7 @@ func consoleBehindNginx(t *testing.T, b *browser) {
 	p.awaitText("main", "No API key of this node has this secret.")
 	p.signIn()
 	p.pushAndReceive()
-	if sample := p.codeSample("Push from your backend", "curl"); !strings.Contains(sample, "http://"+addr+"/gopush/v1/push/demo") {
+	if sample := p.codeSample("Push from your backend", "curl"); !strings.Contains(sample, "http://"+addr+"/push-console/v1/push/demo") {
 		t.Errorf("the sample does not use the prefix:\n%s", sample)
 	}
 	n.Kill()
@@ -110,7 +110,7 @@ func consoleBehindSingleSignOn(t *testing.T, b *browser) {
 			for _, name := range []string{"a", "b", "c", "d"} {
 				http.SetCookie(w, &http.Cookie{Name: name, Value: strings.Repeat("x", 4000)})
 			}
-			http.Redirect(w, r, "/gopush", http.StatusFound)
+			http.Redirect(w, r, "/push-console", http.StatusFound)
 		case len(r.Cookies()) != 4 || expired.Load():
 			http.Redirect(w, r, "/login", http.StatusFound)
 		default:
@@ -118,7 +118,7 @@ func consoleBehindSingleSignOn(t *testing.T, b *browser) {
 		}
 	}))
 	p := b.newConsoleTab(t)
-	p.evaluate(`location.href = ` + quoteJS(site+"/gopush"))
+	p.evaluate(`location.href = ` + quoteJS(site+"/push-console"))
 	p.awaitText("main", "This listener needs an API key")
 	p.signIn()
 	p.pushAndReceive()
@@ -131,7 +131,7 @@ func consoleBehindSingleSignOn(t *testing.T, b *browser) {
 // Behind a local proxy that adds no forwarding header, the console needs no API key, even if the
 // proxy rewrites the Host header.
 func consoleWithRewrittenHost(t *testing.T, b *browser) {
-	base := serveHandler(t, prefixProxy(testkit.StartNode(t), func(*httputil.ProxyRequest) {})) + "/gopush"
+	base := serveHandler(t, prefixProxy(testkit.StartNode(t), func(*httputil.ProxyRequest) {})) + "/push-console"
 	p := b.openConsoleTab(t, base+"/")
 	p.pushAndReceive()
 	p.expectClean(base)
