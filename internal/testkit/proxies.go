@@ -35,7 +35,7 @@ func runProxy(t *testing.T, cmd *exec.Cmd, addrs ...string) *server.Process {
 	return p
 }
 
-// DocumentedProxy is a running proxy with a configuration from docs/operate/https.md.
+// DocumentedProxy is a running proxy with a configuration from the manual.
 type DocumentedProxy struct {
 	Addr string
 	Logs func() string // returns everything that the proxy has logged
@@ -85,4 +85,24 @@ func StartDocumentedHAProxy(t *testing.T, node string) DocumentedProxy {
 	config := strings.NewReplacer("bind :443 ssl crt /etc/haproxy/push.pem alpn h2,http/1.1", "bind "+addr, "log /dev/log", "log stdout format raw", "127.0.0.1:6969", node).
 		Replace(DocsBlock(t, "docs/operate/https.md", "haproxy proxy"))
 	return DocumentedProxy{addr, RunHAProxy(t, config, addr).Output}
+}
+
+// StartDocumentedCaddy is like StartDocumentedNginx, but runs Caddy.
+func StartDocumentedCaddy(t *testing.T, node string) DocumentedProxy {
+	t.Helper()
+	return RunCaddy(t, strings.ReplaceAll(DocsBlock(t, "docs/operate/https.md", "text Caddyfile"), "127.0.0.1:6969", node))
+}
+
+// RunCaddy runs Caddy with the manual's global options and the given site. It replaces the site's
+// host name by a local address, for which Caddy orders no certificate.
+func RunCaddy(t *testing.T, site string) DocumentedProxy {
+	t.Helper()
+	dir, addr := t.TempDir(), testenv.FreeAddress(t)
+	options := strings.Replace(DocsBlock(t, "docs/start/your-app.md", "text Caddy options"), "{", "{\nadmin off\nauto_https off", 1)
+	_, directives, _ := strings.Cut(site, "{")
+	WriteFile(t, filepath.Join(dir, "Caddyfile"), []byte(options+"http://"+addr+" {\nbind 127.0.0.1"+directives))
+
+	cmd := exec.Command(testenv.Program(t, "caddy"), "run")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir)
+	return DocumentedProxy{addr, runProxy(t, cmd, addr).Output}
 }

@@ -1,14 +1,9 @@
 package backends
 
 import (
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"gopush/internal/testkit"
-	"gopush/internal/testkit/server"
 	"gopush/internal/testkit/testenv"
 )
 
@@ -43,21 +38,7 @@ func TestPagesFallBackToHTTP(t *testing.T) {
 		"proxies": map[string][]string{
 			"the manual's nginx":   {"http://" + testkit.StartDocumentedNginx(t, first).Addr},
 			"the manual's HAProxy": {"http://" + testkit.StartDocumentedHAProxy(t, first).Addr},
-			"the manual's Caddy":   {"http://" + startDocumentedCaddy(t, first)},
+			"the manual's Caddy":   {"http://" + testkit.StartDocumentedCaddy(t, first).Addr},
 		},
 	})
-}
-
-// startDocumentedCaddy runs Caddy with the manual's file but without TLS, and returns its address.
-func startDocumentedCaddy(t *testing.T, node string) string {
-	t.Helper()
-	dir, addr := t.TempDir(), testenv.FreeAddress(t)
-	site := strings.NewReplacer("push.example.com", "http://"+addr, "127.0.0.1:6969", node+"\nbind 127.0.0.1").
-		Replace(testkit.DocsBlock(t, "docs/operate/https.md", "text Caddyfile"))
-	testkit.WriteFile(t, filepath.Join(dir, "Caddyfile"), []byte("{\nadmin off\nauto_https off\n}\n"+site))
-	cmd := exec.Command(testenv.Program(t, "caddy"), "run")
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "HOME="+dir)
-	server.Launch(t, cmd)
-	testkit.Eventually(t, "Caddy listens", func() bool { return testkit.AcceptsConnections(addr) })
-	return addr
 }
