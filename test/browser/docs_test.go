@@ -110,7 +110,8 @@ func TestDocsTokenInAHeader(t *testing.T) {
 	})
 }
 
-// The manual's EventSource subscribes again at its last position after a proxy has answered 502.
+// The manual's EventSource subscribes again at its last position after a proxy has answered 502,
+// and after the browser has closed it.
 func TestDocsEventSourceReopensAfterAnError(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		n := testkit.StartNode(t)
@@ -133,6 +134,11 @@ func TestDocsEventSourceReopensAfterAnError(t *testing.T) {
 		n.Push("scores:final", "missed", "")
 		link.Release()
 		p.expectPrinted("ID missed")
+
+		// Firefox and Safari stop a page's requests in this way when the user clicks on a download.
+		p.evaluate("window.stop()")
+		n.Push("scores:final", "after a download", "")
+		p.expectPrinted("ID after a download")
 	})
 }
 
