@@ -11,19 +11,31 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// Turbo and htmx read /v1/sub from another origin, with the markup of the reference and no script
-// of the page. They insert a backend's text, and nothing else, and resume after a broken
-// connection.
+const (
+	turboMarkup = `<turbo-stream-source src="https://push.example.com/v1/sub/news:all?bare=1&after=POSITION&token=TOKEN"></turbo-stream-source>
+<ul id="news"></ul>`
+
+	htmx2Markup = `<ul id="news" hx-ext="sse" sse-swap="message" hx-swap="beforeend"
+  sse-connect="https://push.example.com/v1/sub/news:all?bare=1&after=POSITION&token=TOKEN"></ul>`
+
+	htmx4Markup = `<meta name="htmx-config" content='{"mode":"cors"}'>
+<ul id="news" hx-swap="beforeend" hx-status:4xx="swap:none" hx-status:5xx="swap:none"
+  hx-sse:connect="https://push.example.com/v1/sub/news:all?bare=1&after=POSITION&token=TOKEN"></ul>`
+)
+
+// Turbo and htmx read /v1/sub from another origin, without a script of the page.
+// They insert a backend's text, and nothing else, and resume after a broken connection.
 func TestTurboAndHtmxReadBareEvents(t *testing.T) {
 	t.Parallel()
 	const turboStream = `<turbo-stream action="append" target="news"><template>%s</template></turbo-stream>`
 	for name, library := range map[string]struct {
 		files   []string
+		markup  string
 		wrapper string // turns an item of the list into a message
 	}{
-		"turbo": {[]string{turboFile}, turboStream},
-		"htmx2": {[]string{htmx2File, "htmx-ext-sse/sse.js"}, "%s"},
-		"htmx4": {[]string{htmx4File, "htmx4/dist/ext/hx-sse.js"}, "%s"},
+		"turbo": {[]string{turboFile}, turboMarkup, turboStream},
+		"htmx2": {[]string{htmx2File, "htmx-ext-sse/sse.js"}, htmx2Markup, "%s"},
+		"htmx4": {[]string{htmx4File, "htmx4/dist/ext/hx-sse.js"}, htmx4Markup, "%s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			forEachBrowser(t, func(t *testing.T, b *browser) {
@@ -36,7 +48,7 @@ func TestTurboAndHtmxReadBareEvents(t *testing.T) {
 				position := n.PushID("news:all", quoteJS(item("rendered")), "")
 				push(item("while loading"))
 				page := strings.NewReplacer("https://push.example.com", "http://"+network.Addr(), "POSITION", position, "TOKEN", "").
-					Replace(testkit.DocsBlock(t, "docs/reference/subscribe.md", "html "+name))
+					Replace(library.markup)
 				p := b.browse(t, serveWithLibraries(t, library.files, page))
 				p.awaitList("#news li", "while loading")
 
