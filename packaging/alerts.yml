@@ -161,7 +161,7 @@ groups:
           summary: '{{ $labels.instance }} has no certificate, so clients cannot connect with TLS'
           description: >-
             An order usually takes a few seconds. If it fails, the problem acme_fails has the cause.
-          manual: docs/operate/https.md#failures
+          manual: docs/operate/https.md#certificate-failures
 
       - alert: GopushAcmeFails
         expr: gopush_acme_failing == 1
@@ -171,7 +171,7 @@ groups:
           summary: '{{ $labels.instance }} cannot obtain or renew its certificate'
           description: >-
             "gopush top" shows the CA's explanation. Fix the cause. The node tries again within an hour, or at once after a restart.
-          manual: docs/operate/https.md#failures
+          manual: docs/operate/https.md#certificate-failures
 
       # A short-lived certificate causes the alert only in the last quarter of its lifetime.
       - alert: GopushCertificateExpires
@@ -192,7 +192,7 @@ groups:
           summary: 'The certificate files of {{ $labels.instance }} may lock clients out'
           description: >-
             "gopush top" names the flaw. Correct the files. The node reads them again by itself.
-          manual: docs/operate/https.md#failures
+          manual: docs/operate/https.md#certificate-failures
 
       - alert: GopushCertificateRejected
         expr: gopush_certificate_rejected == 1
@@ -202,7 +202,7 @@ groups:
           summary: 'Most new TLS clients of {{ $labels.instance }} fail'
           description: >-
             Look for "the TLS handshake failed" in the log. If the addresses there are those of your clients, check the certificate and its chain.
-          manual: docs/operate/https.md#failures
+          manual: docs/operate/https.md#certificate-failures
 
       - alert: GopushLogDropped
         expr: rate(gopush_log_dropped_total[10m]) > 0
