@@ -60,7 +60,7 @@ func TestDocsStart(t *testing.T) {
 	program.Expect("ID after a crash")
 }
 
-// The push examples of docs/start/first-message.md need only the standard library of their language.
+// The push examples of docs/start/first-message.md need only their language's standard library.
 func TestDocsStartPushes(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)

@@ -16,8 +16,8 @@ printf 'SETTING_OF_THE_APP=1' >.env
 tar -chf /tmp/app.tar /bin/{sh,sleep,curl} $(ldd /bin/{sh,sleep,curl} | grep -o '/[^ ]* (' | tr -d '(' | sort -u)
 docker import -c 'ENV PATH=/bin' /tmp/app.tar app-base`
 
-// TestComposeRunsOneNodeForItsWholeLife follows docs/operate/containers.md. It begins with the binary
-// of the last release, so that the upgrade and the rollback change the version.
+// TestComposeRunsOneNodeForItsWholeLife follows docs/operate/containers.md. It begins with the
+// binary of the last release, so that the upgrade and the rollback change the version.
 func TestComposeRunsOneNodeForItsWholeLife(t *testing.T) {
 	t.Parallel()
 	g := startGuest(t)
