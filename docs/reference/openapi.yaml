@@ -1307,6 +1307,46 @@ paths:
         4XX: {$ref: "#/components/responses/Refused"}
         5XX: {$ref: "#/components/responses/Failed"}
 
+  /v1/live:
+    servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
+    post:
+      operationId: subscribeLivePage
+      tags: [clients]
+      summary: Follow the keys of a live page, as the element gopush-live does
+      security: [{}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [subscriptions]
+              properties:
+                subscriptions:
+                  type: array
+                  description: The tokens with their keys. There may be 256 keys in total.
+                  items:
+                    type: object
+                    required: [keys]
+                    properties:
+                      token: {type: string}
+                      keys: {type: array, items: {type: string}}
+                      after:
+                        type: array
+                        description: The ID after which the response starts, once for all keys or once for each key
+                        items: {type: string}
+                returning: {type: boolean, description: "The page has lost its connection, and asks when it should refresh."}
+                poll: {type: boolean, description: "The response ends within a second of its first message, or after 20 seconds."}
+                flush: {type: boolean, description: A ping follows each message within a second.}
+      responses:
+        "200":
+          description: Success
+          content:
+            text/event-stream:
+              schema: {type: string}
+        4XX: {$ref: "#/components/responses/Refused"}
+        5XX: {$ref: "#/components/responses/Failed"}
+
   /v1/ack/{key}:
     servers: [{url: "http://127.0.0.1:6969", description: A public listener}]
     parameters:

@@ -165,7 +165,7 @@ func TestOpenAPIHasTheParametersOfEachRoute(t *testing.T) {
 	c := newChecker(t, testkit.StartNode(t, slices.Concat(secretFlags(t), testkit.StartPushService(t, testkit.NewAuthority(t, "push")).Flags())...))
 	for _, id := range slices.Sorted(maps.Keys(c.routes)) {
 		route := c.routes[id]
-		if strings.HasPrefix(route.Path, "/v1/sub") || route.Path == "/v1/stream/{key}" || route.Path == "/v1/webpush" {
+		if strings.HasPrefix(route.Path, "/v1/sub") || route.Path == "/v1/live" || route.Path == "/v1/stream/{key}" || route.Path == "/v1/webpush" {
 			continue // These routes ignore unknown parameters.
 		}
 		if slices.Contains(clusterOperations(), id) {

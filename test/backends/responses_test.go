@@ -90,6 +90,7 @@ const room = "room:a/b"
 // callMessages fills the key room with messages of all kinds, and returns the ID of the first one.
 func (c *checker) callMessages(token string) (id string) {
 	c.call("subscribeToKeys", request{query: "key=" + room + "&device=phone&token=" + token})
+	c.call("subscribeLivePage", request{body: `{"subscriptions":[{"token":"` + token + `","keys":["` + room + `"]}]}`})
 	c.call("subscribe", request{name: room, query: "after=0", header: []string{"Accept", "text/event-stream"}})
 	first := request{name: room, query: "expire=600&tag=a:b", body: `{"n":1}`, header: []string{"Idempotency-Key", "first"}}
 	c.call("push", first)

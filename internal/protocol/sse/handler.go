@@ -18,6 +18,7 @@ type Config struct {
 	MaxKeyBytes func() int
 	// MaxSubscriptions returns how many keys a connection may subscribe to. 0 means no limit.
 	MaxSubscriptions func() int
+	Crowd            *Crowd // needed only by SubscribeLive
 	// Admission is set on admin listeners and is nil on public listeners. It returns a function
 	// that reports whether the admin who sent r may still receive messages. An admin needs no
 	// token, because the admin listener has already authenticated the request and checked its
@@ -28,9 +29,9 @@ type Config struct {
 // Subscribe serves GET /v1/sub/{key} and GET /v1/sub. If it returns an error, the caller must send
 // that error to the client.
 func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
-	state := new(stream)
+	var isAllowed func() bool
 	if cfg.Admission != nil {
-		state.isAllowed = cfg.Admission(r)
+		isAllowed = cfg.Admission(r)
 		r = r.Clone(r.Context())
 		r.Header.Del("Origin")
 	}
@@ -39,36 +40,63 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if limit := cfg.MaxSubscriptions(); limit > 0 && len(joins) > limit {
-		return badParameter("the request has %d keys, but max_subscriptions_per_connection is %d", len(joins), limit)
-	}
 	f, contentType := chooseFormat(r, len(joins))
-	for i := range joins {
-		if j := &joins[i]; j.Filter != nil && cfg.Listener.Limits().Namespaces.For(j.Key).RefusesFilters {
-			return badParameter("the namespace of key %q has filters = false", j.Key)
-		}
-		joins[i].Encoding = f
-		if cfg.Admission != nil {
-			joins[i].Watch = true
-			joins[i].Admit(grant.ForBackend(joins[i].Key))
-		}
+	if err := cfg.prepare(joins, f); err != nil {
+		return err
 	}
-	head := w.Header().Clone()
-	head.Set("X-Content-Type-Options", "nosniff")
-	state.headers, state.positions = gateway.StreamHead(head, contentType), requestedPositions(joins)
-	p := protocol{format: f, hasDevice: joins[0].Device != "", hasFilter: joins[0].Filter != nil, isBare: wantsBare(r)}
-	p.wantsDeletions = r.URL.Query().Get("deletions") == "1"
-	p.startsWithPing = !wantsEvents(r) && mayBeCompressed(r)
-	err = cfg.Listener.Subscribe(w, r, p, state, joins)
-	refusal := (*gateway.Refusal)(nil)
+
+	state := newStream(w.Header(), contentType, joins)
+	state.isAllowed = isAllowed
+	p := protocol{
+		format:            f,
+		hasDevice:         joins[0].Device != "",
+		hasFilter:         joins[0].Filter != nil,
+		wantsDeletions:    r.URL.Query().Get("deletions") == "1",
+		readsStatus:       !wantsEvents(r),
+		pingsWithPosition: wantsBare(r),
+		startsWithPing:    !wantsEvents(r) && mayBeCompressed(r),
+	}
+	refusal := cfg.start(w, r, p, state, joins)
 	switch {
-	case !errors.As(err, &refusal):
-		// The request was not refused: either the client has subscribed, or it has disconnected.
+	case refusal == nil:
 		return nil
-	case refusal.RetryAfter > 0 && wantsEvents(r):
+	case refusal.RetryAfter > 0 && !p.readsStatus:
 		sendEnd(w, joins, refusal)
 		return nil
 	}
+	return refusal
+}
+
+// prepare checks the joins against the node's settings, and gives them their format.
+func (cfg Config) prepare(joins []gateway.Join, f format) error {
+	if limit := cfg.MaxSubscriptions(); limit > 0 && len(joins) > limit {
+		return badParameter("the request has %d keys, but max_subscriptions_per_connection is %d", len(joins), limit)
+	}
+	for i := range joins {
+		j := &joins[i]
+		if j.Filter != nil && cfg.Listener.Limits().Namespaces.For(j.Key).RefusesFilters {
+			return badParameter("the namespace of key %q has filters = false", j.Key)
+		}
+		j.Encoding = f
+		if cfg.Admission != nil {
+			j.Watch = true
+			j.Admit(grant.ForBackend(j.Key))
+		}
+	}
+	return nil
+}
+
+// newStream returns the state for a response that has the given headers besides its own.
+func newStream(headers http.Header, contentType string, joins []gateway.Join) *stream {
+	headers = headers.Clone()
+	headers.Set("X-Content-Type-Options", "nosniff")
+	return &stream{headers: gateway.StreamHead(headers, contentType), positions: requestedPositions(joins)}
+}
+
+// start hands the request to the gateway. It returns nil if the client has either subscribed or
+// disconnected.
+func (cfg Config) start(w http.ResponseWriter, r *http.Request, p gateway.Protocol, state *stream, joins []gateway.Join) *gateway.Refusal {
+	refusal, _ := errors.AsType[*gateway.Refusal](cfg.Listener.Subscribe(w, r, p, state, joins))
 	return refusal
 }
 

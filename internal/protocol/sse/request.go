@@ -31,6 +31,10 @@ func badParameter(format string, args ...any) error {
 	return &requestError{"bad_parameter", fmt.Sprintf(format, args...)}
 }
 
+func badBody(format string, args ...any) error {
+	return &requestError{"bad_body", fmt.Sprintf(format, args...)}
+}
+
 // parse returns the subscriptions that r requests. If r does not say after which message ID a key
 // should start, the key starts after the ID in the parameter "now", which corresponds to the
 // current time, or else after the saved position of the device that r names.
@@ -75,33 +79,49 @@ func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) 
 			return nil, badParameter("%v", err)
 		}
 	}
-	joins := make([]gateway.Join, len(keys))
-	for i, key := range keys {
+	joins, err := requested{keys, tokens, after}.joins(maxKeyBytes, now)
+	for i := range joins {
+		joins[i].Notices = notices
+		joins[i].Device = device
+		joins[i].Filter = filter
+	}
+	return joins, err
+}
+
+// requested lists the keys of a request, with one token and one position for each.
+type requested struct{ keys, tokens, after []string }
+
+// joins returns a subscription for each key. A key with an empty position starts after the ID in
+// the parameter "now". Duplicate keys are an error.
+func (r requested) joins(maxKeyBytes int, now int64) (joins []gateway.Join, err error) {
+	joins = make([]gateway.Join, len(r.keys))
+	for i, key := range r.keys {
+		if slices.Contains(r.keys[:i], key) {
+			return nil, badParameter("key %q is given twice", key)
+		}
 		if err := message.CheckKey(key, maxKeyBytes); err != nil {
 			return nil, &requestError{"bad_key", err.Error()}
 		}
-		joins[i] = gateway.Join{JoinRequest: gateway.JoinRequest{
-			Key:     key,
-			Token:   tokens[i],
-			Ref:     uint16(i),
-			Resume:  true,
-			After:   now,
-			Now:     after[i] == "",
-			Notices: notices,
-			Device:  device,
-			Filter:  filter,
-		}}
-		if after[i] == "" {
+
+		joins[i].JoinRequest = gateway.JoinRequest{
+			Key:    key,
+			Token:  r.tokens[i],
+			Ref:    uint16(i),
+			Resume: true,
+			After:  now,
+			Now:    r.after[i] == "",
+		}
+		if r.after[i] == "" {
 			continue
 		}
-		if joins[i].After, err = message.ParseID(after[i]); err != nil {
+		if joins[i].After, err = message.ParseID(r.after[i]); err != nil {
 			return nil, badParameter("after is the ID of a message, or 0 for all that is kept: %v", err)
 		}
 	}
 	return joins, nil
 }
 
-// requestedKeys returns the keys that r requests. Duplicate keys are an error.
+// requestedKeys returns the keys that r requests.
 func requestedKeys(r *http.Request, q url.Values) ([]string, error) {
 	keys := q["key"]
 	if key := r.PathValue("key"); key != "" {
@@ -112,11 +132,6 @@ func requestedKeys(r *http.Request, q url.Values) ([]string, error) {
 	}
 	if len(keys) == 0 || len(keys) > maxKeys {
 		return nil, badParameter("%d keys are asked for; name 1 to %d, as /v1/sub/KEY or /v1/sub?key=A&key=B", len(keys), maxKeys)
-	}
-	for i, key := range keys {
-		if slices.Contains(keys[:i], key) {
-			return nil, badParameter("key %q is given twice", key)
-		}
 	}
 	return keys, nil
 }

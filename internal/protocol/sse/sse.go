@@ -3,6 +3,8 @@
 // other clients. docs/reference/subscribe.md describes both.
 //
 //	GET /v1/sub/KEY ─> parse ─> gateway.Listener.Subscribe ─> eventFormat or lineFormat
+//
+// It also serves the element <gopush-live>, which has a route of its own; see live.go.
 package sse
 
 import (

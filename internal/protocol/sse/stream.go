@@ -36,7 +36,9 @@ type protocol struct {
 	hasDevice      bool // the client has named a device
 	wantsDeletions bool // the client has asked for the notices of deleted messages
 	hasFilter      bool
-	isBare         bool // the client has asked for text without its envelope
+	readsStatus    bool // the client retries after an error status, which EventSource does not
+	// pingsWithPosition is set for web pages; see appendPing.
+	pingsWithPosition bool
 	// startsWithPing is set for JSON lines behind a proxy that may compress, and then holds back the
 	// headers until the body begins. Elsewhere, scripts may expect a message in the first line.
 	startsWithPing bool
@@ -49,6 +51,7 @@ type stream struct {
 	// request. A key keeps its element after its subscription has ended.
 	positions []int64
 	isAllowed func() bool // reports whether an admin may still listen; nil for public clients
+	live      liveState
 
 	// unreported has an entry for each key whose subscription began with a gap (lost messages) that
 	// the client has not been told about yet. The entry is the position from which the client asked
@@ -117,9 +120,8 @@ func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (a
 	for i := range joins {
 		if why := joins[i].Why; why != 0 {
 			// EventSource does not reconnect after an error status, so Bye ends its response instead.
-			_, isLines := p.format.(lineFormat)
 			isTemporary := why == gateway.AuthFailed || why == gateway.ResumeFailed || why == gateway.UserLimit
-			if why == gateway.TokenRefused || isLines && isTemporary {
+			if why == gateway.TokenRefused || p.readsStatus && isTemporary {
 				dst = st.refuse(dst, gateway.RefusalOfAny(joins))
 			}
 			return dst, false
@@ -234,7 +236,7 @@ func (p protocol) appendPing(dst []byte, s gateway.Session, st *stream) []byte {
 	switch {
 	case p.hasFilter:
 		s.SkipFiltered()
-	case !p.isBare:
+	case !p.pingsWithPosition:
 		return append(dst, p.ping()...)
 	}
 	return p.appendPosition(dst, st.currentPositions(s))

@@ -47,6 +47,14 @@ func httpPaths() []*Path {
 				return c.request("GET", target, "", "Accept: text/event-stream").isSuccess()
 			},
 		},
+		{
+			Name: "live-page", Start: AfterPosition, Accepts: tokensAndCookies, gap: gap,
+			Covers: []string{"POST /v1/live"},
+			ask: func(c *Client) bool {
+				body := fmt.Sprintf(`{"subscriptions":[{"token":%q,"keys":[%q],"after":["%d"]}]}`, c.token(), c.Key, c.After.ID)
+				return c.request("POST", "/v1/live", body).isSuccess()
+			},
+		},
 		legacyHistory("msg-get", "/1/msg/get", "k", "m"),
 		legacyHistory("msg-get-old", "/msg/get", "key", "mid"),
 		{

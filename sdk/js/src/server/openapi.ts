@@ -770,6 +770,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/live": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /** Follow the keys of a live page, as the element gopush-live does */
+        post: operations["subscribeLivePage"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/ack/{key}": {
         parameters: {
             query?: never;
@@ -3703,6 +3720,46 @@ export interface operations {
                 };
                 content: {
                     "application/x-ndjson": string;
+                    "text/event-stream": string;
+                };
+            };
+            "4XX": components["responses"]["Refused"];
+            "5XX": components["responses"]["Failed"];
+        };
+    };
+    subscribeLivePage: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /** @description The tokens with their keys. There may be 256 keys in total. */
+                    subscriptions: {
+                        token?: string;
+                        keys: string[];
+                        /** @description The ID after which the response starts, once for all keys or once for each key */
+                        after?: string[];
+                    }[];
+                    /** @description The page has lost its connection, and asks when it should refresh. */
+                    returning?: boolean;
+                    /** @description The response ends within a second of its first message, or after 20 seconds. */
+                    poll?: boolean;
+                    /** @description A ping follows each message within a second. */
+                    flush?: boolean;
+                };
+            };
+        };
+        responses: {
+            /** @description Success */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
                     "text/event-stream": string;
                 };
             };
