@@ -72,6 +72,7 @@ type pathEntry struct {
 	rights   map[string]string // the right that an API key needs, by HTTP method; see rightFor
 	// isStream means that clients subscribe at this path, so the gateway takes over the connection.
 	isStream              bool
+	allowsAnyOrigin       bool         // the handler sets its own CORS headers
 	isSigned              bool         // see Route.Signed
 	acceptsCentrifugoKeys bool         // see Route.CentrifugoKeys
 	handler               http.Handler // listener.serve, wrapped with metrics
@@ -249,7 +250,7 @@ func isDotOrEmpty(segment string) bool { return segment == "" || segment == "." 
 
 // serve checks the caller's access and passes r to the handler for its method.
 func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) {
-	if !l.isPublicAPI() && l.handleCORS(rt, w, r) {
+	if !l.isPublicAPI() && !rt.allowsAnyOrigin && l.handleCORS(rt, w, r) {
 		return
 	}
 	c := l.identifyCaller(r)

@@ -45,7 +45,7 @@ var mayImport = map[string]string{
 	"cluster":   "channel peers store wire",
 	"gateway":   "channel namespace wire",
 	"access":    "gateway namespace peers store",
-	"web":       "access namespace wire",
+	"web":       "access namespace sdk wire",
 	"feature":   "access gateway namespace peers store web",
 	"admin":     "access channel cluster/link feature gateway namespace peers store web wire",
 	"clients":   "access feature gateway namespace store web",
@@ -62,6 +62,7 @@ var mayImport = map[string]string{
 	"gopushtest": "client config node",
 
 	"packaging": "",
+	"sdk":       "",
 
 	"client": "wire",
 	"cmd":    "admin client cluster/etcd cluster/ring web/profiles config feature node peers store tool",

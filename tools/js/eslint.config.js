@@ -21,7 +21,7 @@ export default [
   ...typescript.configs.recommended.map((config) => ({ ...config, files: ["sdk/**/*.{ts,tsx}", "test/**/*.tsx"] })),
   { files: ["**/*.jsx"], languageOptions: { parser: typescript.parser, parserOptions: { ecmaFeatures: { jsx: true } } } },
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
-  { files: ["examples/*/public/**", "internal/web/console/**", "sdk/js/*.js"], languageOptions: { globals: { ...globals.browser, ...globals.serviceworker } } },
+  { files: ["examples/*/public/**", "internal/web/console/**", "sdk/js/*.js", "sdk/js/src/live/**"], languageOptions: { globals: { ...globals.browser, ...globals.serviceworker } } },
   { files: ["examples/**", "tools/**", "sdk/js/scripts/**"], ignores: ["examples/*/public/**"], languageOptions: { globals: globals.node } },
   { files: ["test/**", "sdk/js/test/**"], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
 ];

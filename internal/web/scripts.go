@@ -1,0 +1,76 @@
+package web
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// scriptCaching lets browsers keep a script for an hour. For 30 more days, they may use their copy
+// while they revalidate it, so that the page of a returning visitor works during a restart.
+const scriptCaching = "public, max-age=3600, stale-while-revalidate=2592000, stale-if-error=2592000"
+
+// handleScript serves a script for web pages at path. It calls load at the first request.
+//
+// Pages of any origin may load the script. It contains no data, and it can then tell the developer
+// of a page that the node refuses the page's origin.
+func (l *listener) handleScript(path string, load func() []byte) {
+	loadOnce := sync.OnceValue(func() *script { return newScript(load()) })
+	serve := func(w http.ResponseWriter, r *http.Request) { loadOnce().serve(w, r) }
+
+	route := l.handle(path, openAccess, getAndHead(http.HandlerFunc(serve)))
+	route.allowsAnyOrigin = true
+}
+
+// script is a file of JavaScript in the forms in which it is sent.
+type script struct {
+	plain, compressed []byte
+	etag              string // is weak, because it stands for both forms
+}
+
+func newScript(text []byte) *script {
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
+	w.Write(text) // Writing to a bytes.Buffer cannot fail.
+	w.Close()
+
+	sum := sha256.Sum256(text)
+	return &script{plain: text, compressed: compressed.Bytes(), etag: fmt.Sprintf(`W/"%x"`, sum[:8])}
+}
+
+func (s *script) serve(w http.ResponseWriter, r *http.Request) {
+	h := w.Header()
+	h.Set("Content-Type", "text/javascript; charset=utf-8")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Access-Control-Allow-Origin", "*")
+	h.Set("Cross-Origin-Resource-Policy", "cross-origin")
+	h.Set("Cache-Control", scriptCaching)
+	h.Set("ETag", s.etag)
+	h.Set("Vary", "Accept-Encoding")
+
+	body := s.plain
+	if acceptsGzip(r) {
+		h.Set("Content-Encoding", "gzip")
+		body = s.compressed
+	}
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
+}
+
+// acceptsGzip reports whether the sender of r accepts gzip (RFC 9110, section 12.5.3).
+func acceptsGzip(r *http.Request) bool {
+	accepted := strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", "")
+	for coding := range strings.SplitSeq(accepted, ",") {
+		name, weight, hasWeight := strings.Cut(coding, ";q=")
+		if name == "gzip" {
+			q, _ := strconv.ParseFloat(weight, 64)
+			return !hasWeight || q > 0
+		}
+	}
+	return false
+}

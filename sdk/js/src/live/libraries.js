@@ -1,0 +1,228 @@
+// This file has all that the element knows about Turbo 8 and htmx 2 and 4.
+
+import { emit, findAll, isElement, matches } from "./dom.js";
+import { beginSaving, textField } from "./fields.js";
+
+/** @import { Activity } from "./activity.js" */
+
+/**
+ * Libraries follows the requests with which Turbo and htmx change data. It reports what their
+ * responses do to the page, because that is the backend's rendering and not a script's addition.
+ */
+export class Libraries {
+  /** A library is inserting the response to a request that changes data, or a preview. */
+  isInserting = false;
+
+  #activity;
+  #onInserted;
+  #observer = new MutationObserver((records) => this.#report(records));
+  /** @type {Element[]} the inserted elements whose attributes htmx has not settled yet */
+  #unsettled = [];
+  /** @type {WeakSet<object>} */
+  #previews = new WeakSet();
+
+  /**
+   * @param {Activity} activity
+   * @param {(records: MutationRecord[]) => void} onInserted
+   * @param {(elements: Element[]) => void} onSettled
+   */
+  constructor(activity, onInserted, onSettled) {
+    this.#activity = activity;
+    this.#onInserted = onInserted;
+    this.#watchTurbo();
+    this.#watchHtmx2();
+    this.#watchHtmx4();
+
+    // For CSS transitions, htmx first gives a new element the attributes of the old one.
+    for (const type of ["htmx:afterSettle", "htmx:after:settle"]) {
+      listen(type, () => onSettled(this.#unsettled.splice(0)));
+    }
+  }
+
+  /**
+   * Passes a part of a preview to the library that it is meant for, and reports whether it did.
+   * @param {Element} part
+   * @param {Element} region
+   */
+  showPreview(part, region) {
+    if (matches(part, "turbo-stream") && customElements.get("turbo-stream")) {
+      this.#previews.add(part);
+      document.documentElement.append(part);
+      return true;
+    }
+
+    const htmx = Reflect.get(window, "htmx");
+    if (!htmx || !matches(part, "[hx-swap-oob], [data-hx-swap-oob]")) return false;
+    const text = part.outerHTML;
+    this.#beginInserting();
+    if (htmx.version?.startsWith("2")) {
+      htmx.swap(region, text, { swapStyle: "none" });
+      this.#endInserting();
+    } else {
+      const swap = htmx.swap({ text, target: region, sourceElement: region, swap: "none" });
+      swap.finally(() => this.#endInserting());
+    }
+    return true;
+  }
+
+  #watchTurbo() {
+    const activity = this.#activity;
+    /** @type {WeakMap<object, () => void>} */
+    const saves = new WeakMap();
+    let isResponseToWrite = false;
+    let hasFailed = false;
+
+    listen("turbo:submit-start", ({ detail: { formSubmission } }) => {
+      if (formSubmission.isSafe) return;
+      activity.beginSending(formSubmission);
+      saves.set(formSubmission, beginSaving(formSubmission.formElement));
+    });
+    listen("turbo:before-fetch-response", ({ target }) => {
+      if (!matches(target, "a")) isResponseToWrite = false; // A link is only being prefetched.
+    });
+    listen("turbo:submit-end", ({ detail: { formSubmission, success } }) => {
+      const save = saves.get(formSubmission);
+      if (!save) return;
+      if (success) save();
+      isResponseToWrite = success;
+      hasFailed = !success;
+      activity.requests.release(formSubmission, 300); // Turbo has yet to render the response.
+    });
+
+    listen("turbo:visit", () => {
+      hasFailed = false;
+      activity.requests.hold("visit", 10_000);
+    });
+    listen("turbo:before-render", () => (activity.isResponseToPost = hasFailed));
+    listen("turbo:load", () => activity.requests.release("visit", 0));
+
+    for (const type of ["turbo:before-frame-render", "turbo:before-stream-render"]) {
+      listen(type, ({ target, detail }) => {
+        if (!isResponseToWrite && !(target && this.#previews.has(target))) return;
+        const { render } = detail;
+        detail.render = (/** @type {unknown[]} */ ...args) => {
+          this.#beginInserting();
+          try {
+            return render(...args);
+          } finally {
+            this.#endInserting();
+          }
+        };
+      });
+    }
+  }
+
+  #watchHtmx2() {
+    listen("htmx:beforeSend", ({ detail: { xhr, requestConfig } }) => {
+      if (!xhr || !isWrite(requestConfig.verb)) return;
+      const save = beginSaving(requestConfig.elt);
+      this.#activity.beginSending(xhr);
+      xhr.addEventListener("loadend", () => this.#endRequest(xhr, xhr.status, save));
+    });
+    listen("htmx:beforeSwap", ({ detail: { xhr, requestConfig } }) => {
+      if (xhr) this.#beginSwap(requestConfig.verb, requestConfig.elt, xhr.status);
+    });
+    listen("htmx:afterSwap", () => this.#endInserting());
+  }
+
+  #watchHtmx4() {
+    /** @type {WeakMap<object, () => void>} */
+    const saves = new WeakMap();
+    listen("htmx:before:request", ({ detail: { ctx } }) => {
+      if (!isWrite(ctx.request.method)) return;
+      saves.set(ctx, beginSaving(ctx.sourceElement));
+      this.#activity.beginSending(ctx);
+    });
+    listen("htmx:before:swap", ({ detail: { ctx } }) => {
+      if (saves.has(ctx))
+        this.#beginSwap(ctx.request.method, ctx.sourceElement, ctx.response.status);
+    });
+    // The swaps of one response happen together, but each has its own event.
+    listen("htmx:before:settle", () => queueMicrotask(() => this.#endInserting()));
+    listen("htmx:finally:request", ({ detail: { ctx } }) => {
+      const save = saves.get(ctx);
+      if (save) this.#endRequest(ctx, ctx.response?.status, save);
+    });
+  }
+
+  /**
+   * @param {string} method
+   * @param {Element} sender
+   * @param {number} status
+   */
+  #beginSwap(method, sender, status) {
+    // A text field that posts itself is a search, whose results the page's URL does not render.
+    if (!isWrite(method) || matches(sender, textField)) return;
+    this.isInserting = true;
+    if (isSuccess(status)) this.#beginInserting();
+  }
+
+  /**
+   * @param {object} request
+   * @param {number} status
+   * @param {() => void} save
+   */
+  #endRequest(request, status, save) {
+    if (isSuccess(status)) save();
+    this.#endInserting();
+    this.#activity.requests.release(request, 100);
+  }
+
+  #beginInserting() {
+    this.isInserting = true;
+    this.#unsettled = [];
+    this.#observer.observe(document, { subtree: true, childList: true, characterData: true });
+  }
+
+  #endInserting() {
+    this.isInserting = false;
+    this.#report(this.#observer.takeRecords());
+    this.#observer.disconnect();
+  }
+
+  /** @param {MutationRecord[]} records */
+  #report(records) {
+    const added = records.flatMap((record) => [...record.addedNodes]).filter(isElement);
+    this.#unsettled.push(...added.flatMap((element) => findAll(element, "[id]")));
+    if (records.length > 0) this.#onInserted(records);
+  }
+}
+
+/** @type {(method: string) => boolean} */
+const isWrite = (method) => method.toUpperCase() !== "GET";
+
+/** @type {(status: number) => boolean} */
+const isSuccess = (status) => status >= 200 && status < 300;
+
+/** @type {(type: string, listener: (event: CustomEvent) => unknown) => void} */
+const listen = (type, listener) =>
+  addEventListener(type, (event) => listener(/** @type {CustomEvent} */ (event)), true);
+
+/**
+ * Lets htmx and the app set up what a morph has added. Turbo and Stimulus notice it by themselves.
+ * @param {{ added: Element[], retargeted: Set<Element> }} morph
+ */
+export function announce({ added, retargeted }) {
+  const htmx = Reflect.get(window, "htmx");
+  for (const element of retargeted) htmx?.process(element);
+  for (const element of added) {
+    htmx?.process(element);
+    if (htmx?.version?.startsWith("2")) htmx.trigger(element, "htmx:load");
+    emit(element, "gopush-added");
+  }
+}
+
+/**
+ * Reports whether a deploy has changed the assets that have the attribute data-turbo-track. The new
+ * HTML may then not work with the page's old scripts and styles.
+ * @param {Document} rendering
+ */
+export function haveAssetsChanged(rendering) {
+  /** @param {Document} page */
+  const listAssets = (page) =>
+    findAll(page.head, "[data-turbo-track=reload]").map(
+      (asset) => asset.getAttribute("src") ?? asset.getAttribute("href") ?? asset.textContent,
+    );
+  const loaded = new Set(listAssets(document));
+  return listAssets(rendering).some((asset) => !loaded.has(asset));
+}

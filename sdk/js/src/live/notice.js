@@ -1,0 +1,107 @@
+import { emit, idOf } from "./dom.js";
+
+/** @import { StaleReason } from "./types.js" */
+
+/** @type {StaleReason[]} */
+const reasonsByPriority = ["stopped", "refused", "backend", "offline", "editing"];
+
+/** A failure that ends within this time, such as a quick restart, shows no notice. */
+const graceTime = 5000;
+
+const staleText = "This page may be out of date. Reload it to see the latest changes.";
+const editingText = "Something that you are editing has changed or has been removed.";
+
+const noticeStyles = `
+  :host(:not([hidden])) { display: contents; }
+  div { position: fixed; inset: auto 1rem 1rem; z-index: 2147483647; pointer-events: none; }
+  div:not(:empty) {
+    width: fit-content; margin: auto; padding: 0.6em 1em; border-radius: 0.5em;
+    font: 14px/1.4 system-ui, sans-serif; color: #422006; background: #fef3c7;
+    border: 1px solid #d97706;
+  }
+  @media print { div { display: none; } }`;
+
+/** Notice tells the user, the app and its developer that a region may be out of date. */
+export class Notice {
+  #element;
+  #box = document.createElement("div");
+  /** @type {Map<StaleReason, { isShown: boolean, cause: string }>} */
+  #problems = new Map();
+  /** @type {Set<string>} */
+  #warnings = new Set();
+
+  /** @param {HTMLElement} element */
+  constructor(element) {
+    this.#element = element;
+    this.#box.setAttribute("part", "notice");
+    this.#box.setAttribute("role", "status");
+
+    // A content security policy would block a <style> element, but allows this sheet.
+    const sheet = new CSSStyleSheet();
+    sheet.replaceSync(noticeStyles);
+    const root = element.attachShadow({ mode: "open" });
+    root.adoptedStyleSheets = [sheet];
+    root.append(document.createElement("slot"), this.#box);
+  }
+
+  /**
+   * @param {StaleReason} reason
+   * @param {string} cause - for the browser's console
+   */
+  report(reason, cause) {
+    const known = this.#problems.get(reason);
+    if (known) {
+      if (known.isShown) this.warn(cause);
+      known.cause = cause;
+      return;
+    }
+
+    const problem = { isShown: false, cause };
+    this.#problems.set(reason, problem);
+    const show = () => {
+      if (this.#problems.get(reason) !== problem) return;
+      problem.isShown = true;
+      this.warn(problem.cause);
+      this.#render();
+    };
+    if (reason === "offline" || reason === "backend") setTimeout(show, graceTime);
+    else show();
+  }
+
+  /** @param {StaleReason} reason */
+  clear(reason) {
+    this.#warnings.delete(this.#problems.get(reason)?.cause ?? "");
+    if (this.#problems.delete(reason)) this.#render();
+  }
+
+  reset() {
+    this.#problems.clear();
+    this.#render();
+  }
+
+  /**
+   * Prints a warning once.
+   * @param {string} text
+   */
+  warn(text) {
+    if (this.#warnings.has(text)) return;
+    if (this.#warnings.size > 100) this.#warnings.clear();
+    this.#warnings.add(text);
+    console.warn("%s", `<gopush-live id="${idOf(this.#element)}">: ${text}`);
+  }
+
+  #render() {
+    const element = this.#element;
+    const reason = reasonsByPriority.find((reason) => this.#problems.get(reason)?.isShown) ?? null;
+    const text =
+      reason === "editing"
+        ? (element.getAttribute("editing-notice") ?? editingText)
+        : (element.getAttribute("notice") ?? staleText);
+    this.#box.textContent = reason && text;
+
+    if (element.getAttribute("stale") === reason) return;
+    if (reason) element.setAttribute("stale", reason);
+    else element.removeAttribute("stale");
+    emit(element, "gopush-stale", { reason });
+  }
+}

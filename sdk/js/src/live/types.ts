@@ -1,0 +1,25 @@
+/** The reason why a region may be out of date. It is the value of the attribute `stale`. */
+export type StaleReason = "stopped" | "refused" | "backend" | "offline" | "editing";
+
+/** The element `<gopush-live>`. */
+export interface GopushLiveElement extends HTMLElement {
+  /** Schedules a refresh, as a signal does. */
+  refresh(): void;
+}
+
+declare global {
+  interface HTMLElementTagNameMap {
+    "gopush-live": GopushLiveElement;
+  }
+
+  interface GlobalEventHandlersEventMap {
+    /** A refresh is about to be applied. A listener may change `newElement`. */
+    "gopush-before-refresh": CustomEvent<{ newElement: Element }>;
+    /** A refresh has been applied. `requestedAt` is the `performance.now()` of its request. */
+    "gopush-refresh": CustomEvent<{ requestedAt: number }>;
+    /** A refresh or a preview has added the event's target to the page. */
+    "gopush-added": CustomEvent<null>;
+    /** The attribute `stale` has changed. `reason` is null if the region works again. */
+    "gopush-stale": CustomEvent<{ reason: StaleReason | null }>;
+  }
+}
