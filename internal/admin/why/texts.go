@@ -122,6 +122,8 @@ func protocolName(protocol string) string {
 		return "Pusher"
 	case "stream":
 		return "HTTP stream"
+	case "live":
+		return "live page"
 	case "http":
 		return "HTTP"
 	}

@@ -5,7 +5,7 @@ import "slices"
 // Files store protocols and reasons as indexes into these lists. Add new values only at the end and
 // never remove one, because existing files depend on the indexes.
 var (
-	protocols = []string{"", "tcp", "websocket", "centrifuge", "redis", "http", "stream", "pusher"}
+	protocols = []string{"", "tcp", "websocket", "centrifuge", "redis", "http", "stream", "pusher", "live"}
 
 	reasons = []string{
 		"", Unsubscribed, "peer_closed", "failed", "slow", "max_memory", "heartbeat_timeout", "first_packet_timeout", "bad_command", "bad_handshake",

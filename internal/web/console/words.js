@@ -74,7 +74,7 @@ const reasons = {
 };
 
 // protocols are the words of the API for what connections speak.
-export const protocols = {tcp: "TCP", websocket: "WebSocket", centrifuge: "Centrifuge", pusher: "Pusher", redis: "Redis", stream: "HTTP stream", http: "HTTP"};
+export const protocols = {tcp: "TCP", websocket: "WebSocket", centrifuge: "Centrifuge", pusher: "Pusher", redis: "Redis", stream: "HTTP stream", live: "Live page", http: "HTTP"};
 export const speaks = c => protocols[c] ?? (c || "–");
 
 // isAddress tells an IP address, with a port or a network's bits if there are some, from a key.
