@@ -28,7 +28,7 @@ type whyCmd struct {
 
 // Help returns the text that is printed after the command's description.
 func (*whyCmd) Help() string {
-	return `The command exits with 0 if the message was delivered, and with 1 otherwise. If clients have saved positions in the key, it also shows for each user and device whether the message was only sent, or was acknowledged or read.
+	return `The command exits with 0 if the message was delivered, or is a signal for live pages and nothing is wrong, and with 1 otherwise. If clients have saved positions in the key, it also shows for each user and device whether the message was only sent, or was acknowledged or read.
 
     gopush why alice
     gopush why alice 1797964219429-7236
@@ -97,7 +97,9 @@ func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 	return err
 }
 
-func isDelivered(outcome string) bool { return outcome == "delivered" || outcome == "late" }
+func isDelivered(outcome string) bool {
+	return outcome == "delivered" || outcome == "late" || outcome == "signal"
+}
 
 func (e *explanation) isDelivered() bool { return isDelivered(e.Outcome) }
 

@@ -35,8 +35,8 @@ func (e *explainer) routes() []web.Route {
 type Explanation struct {
 	Key string `json:"key"`
 	ID  string `json:"id"`
-	// Outcome is one of delivered, late, unconfirmed, waiting, gone, not_stored, never_pushed and
-	// unknown.
+	// Outcome is one of delivered, late, signal, unconfirmed, waiting, gone, not_stored,
+	// never_pushed and unknown.
 	Outcome string   `json:"outcome"`
 	Text    string   `json:"text"` // the explanation, in a sentence or two
 	Advice  string   `json:"do,omitempty"`

@@ -261,13 +261,16 @@ func (c *client) name() string {
 }
 
 // nameUser adds the client's user, if it has one, to a text from explainClient.
-func (d *delivery) nameUser(text string) string {
+func (d *delivery) nameUser(m *target, text string) string {
 	if d.client.user == "" || d.isByPositions {
 		return text
 	}
 	name := d.client.name()
 	if rest, ok := strings.CutPrefix(text, "Delivered"); ok {
 		return "Delivered to " + name + rest
+	}
+	if d.startedAfter(m) {
+		return "Not requested by " + name + ". " + text
 	}
 	if rest, ok := strings.CutPrefix(text, d.verdict()+"."); ok || d.outcome == Waiting {
 		return verdictAbout(d.isAbsent, name) + " " + strings.TrimSpace(rest)

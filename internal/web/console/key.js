@@ -16,7 +16,7 @@ const shownRows = 10; // A longer table or list has a button that shows the rest
 
 // Words for the outcomes of docs/reference/http.md, and whether they mean "look here".
 const outcomes = {
-  delivered: ["delivered", ""], late: ["late", ""], unconfirmed: ["not confirmed", "warn"], waiting: ["waiting", "warn"], gone: ["gone", "warn"], not_stored: ["not stored", "warn"], never_pushed: ["never pushed", "warn"], unknown: ["not known", "muted"],
+  delivered: ["delivered", ""], late: ["late", ""], signal: ["signal", ""], unconfirmed: ["not confirmed", "warn"], waiting: ["waiting", "warn"], gone: ["gone", "warn"], not_stored: ["not stored", "warn"], never_pushed: ["never pushed", "warn"], unknown: ["not known", "muted"],
 };
 
 // Words for the states of a message for a user or device, and whether they mean "look here".
@@ -246,7 +246,7 @@ function explain(id, why, message, connections, isStream) {
   const [, title, rest] = /^(.*?[.!?])(?:\s+(.*))?$/s.exec(why.text) ?? ["", why.text, ""];
   return [h("h2", {}, withNames(title).replace(/\.$/, "")), rest ? h("p", {class: "because"}, withNames(rest)) : null, why.do ? h("p", {class: "because"}, h("strong", {}, "What to do: "), why.do) : null,
     why.similar?.length ? h("p", {class: "because"}, "Similar keys: ", links(why.similar)) : null,
-    stateTable(why), timeline(why, connections, now()),
+    stateTable(why), why.outcome === "signal" ? null : timeline(why, connections, now()),
     shortened(h("ol", {class: "steps"}, why.events.map(e => h("li", {}, h("time", {}, when(Date.parse(e.time), true)), h("p", {}, capital(withNames(e.text))))))),
     facts];
 }
