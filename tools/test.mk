@@ -2,7 +2,7 @@
 
 .PHONY: check test-all check-release race check-packages runner deps deps-ci guest-deps new-go
 .PHONY: test test-ci test-core test-servers test-alone test-race test-faults test-tools test-portable test-new-go
-.PHONY: race-all race-shortened redis-next fuzz soak proof
+.PHONY: race-all race-shortened redis-next fuzz mutate soak proof
 
 # A check is a series of steps, which the runner makes one after another, with the name of the check
 # in CHECK. STEPS=... selects steps, and PKG=... selects packages.
@@ -180,6 +180,9 @@ fuzz: ## Run each fuzz target for FUZZTIME (default 10m); PKG=./internal/wire/..
 			$(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x $$pkg; \
 		done; \
 	done
+
+mutate: ## Remove random conditions from the code for access, and report those that no test misses; SEED=7 selects the draw
+	@$(GO) run ./test/mutation -go $(GO) -seed $(SEED) $(value ARGS)
 
 soak: ## Connect and disconnect clients under load for DURATION (default 10m), and check for lost messages and leaks
 	$(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./test/limits -soak $(DURATION)

@@ -1,0 +1,126 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+
+	"gopush/internal/base/parallel"
+)
+
+// A draw finds out which of some conditions the tests notice. It is safe for concurrent use.
+type draw struct {
+	conditions []condition
+	run        func(ctx context.Context, t test, removed []condition) (outcome, error)
+	jobs       int // the number of conditions that are tried at once after a failure
+
+	mu        sync.Mutex
+	out       io.Writer
+	foundBy   map[condition]test
+	isReached map[condition]bool
+}
+
+// survivors returns the drawn conditions among the given ones that no test has found so far.
+func (d *draw) survivors(among []condition) []condition {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(among), func(c condition) bool {
+		_, isFound := d.foundBy[c]
+		return isFound || !slices.Contains(d.conditions, c)
+	})
+}
+
+// try records the survivors that t finds.
+//
+// Most tests find none, so t first runs without all survivors together. That costs no more than
+// measuring its coverage would. Only if it fails are the conditions that it has reached removed one
+// at a time. Two removals may hide each other, so the result can be too low, but not too high.
+func (d *draw) try(ctx context.Context, t test) error {
+	for untried := d.survivors(d.conditions); len(untried) > 0; {
+		together, err := d.run(ctx, t, untried)
+		d.noteReached(together.reached)
+		if err != nil || together.failed == nil {
+			return err
+		}
+
+		control, err := d.run(ctx, *together.failed, nil)
+		if err != nil {
+			return err
+		}
+		if control.failed != nil {
+			d.printf("ignored %v, which also fails with all conditions\n", control.failed)
+			return nil
+		}
+
+		suspects := d.survivors(control.reached)
+		err = parallel.Each(len(suspects), d.jobs, func(i int) error { return d.tryAlone(ctx, *together.failed, suspects[i]) })
+		if err != nil || *together.failed == t {
+			return err
+		}
+
+		// The later subtests have not run yet. If only a combination of suspects has caused the
+		// failure, they must run with the suspects in place.
+		next := d.survivors(untried)
+		if len(next) == len(untried) {
+			next = slices.DeleteFunc(next, func(c condition) bool { return slices.Contains(suspects, c) })
+		}
+		if len(next) == len(untried) {
+			return nil
+		}
+		untried = next
+	}
+	return nil
+}
+
+// tryAlone records that t finds c if t fails twice without c. One failure could be chance.
+func (d *draw) tryAlone(ctx context.Context, t test, c condition) error {
+	for range 2 {
+		removed := d.survivors([]condition{c})
+		if len(removed) == 0 {
+			return nil // Another test has found c meanwhile.
+		}
+		o, err := d.run(ctx, t, removed)
+		d.noteReached(o.reached)
+		if err != nil || o.failed == nil {
+			return err
+		}
+	}
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.foundBy[c] = t
+	return nil
+}
+
+func (d *draw) noteReached(conditions []condition) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range conditions {
+		d.isReached[c] = true
+	}
+}
+
+func (d *draw) printf(format string, args ...any) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	fmt.Fprintf(d.out, format, args...)
+}
+
+// report prints the result for each condition, in the order of the draw. No test may be running.
+func (d *draw) report() {
+	for i, c := range d.conditions {
+		switch t, isFound := d.foundBy[c]; {
+		case isFound:
+			d.printf("%3d found     %v (%v)\n", i+1, c, t)
+		case d.isReached[c]:
+			d.printf("%3d SURVIVED  %v\n", i+1, c)
+		default:
+			d.printf("%3d UNREACHED %v\n", i+1, c)
+		}
+	}
+	d.printf("The tests have found %d of %d missing conditions.\n", len(d.foundBy), len(d.conditions))
+}

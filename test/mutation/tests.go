@@ -1,0 +1,147 @@
+//go:build unix
+
+package main
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"gopush/test/mutation/mutant"
+)
+
+// testedPackages has the packages whose quick tests may notice a missing condition, cheapest first.
+// CI runs all of these tests.
+var testedPackages = []string{
+	"internal/message/grant", "internal/access/authority", "internal/access/auth", "internal/clients",
+	"internal/feature/users", "internal/feature/erasure", "internal/protocol/redis/command",
+	"test/access", "test/clients", "test/pusher", "test/apps", "test/streams", "test/admin",
+	contractPackage, "internal/node", "internal/gateway",
+}
+
+// contractPackage has TestContract, which CI runs although it is slow.
+const contractPackage = "test/contract"
+
+// A test is a test function or one of its subtests.
+type test struct{ pkg, name string }
+
+func (t test) String() string { return t.pkg + " " + t.name }
+
+var listedName = regexp.MustCompile(`(?m)^(?:Test|Fuzz)\w+$|TestContract/\S+$`)
+
+// listTests returns the tests of a compiled package. Each promise of the contract counts as a test.
+func (b *build) listTests(ctx context.Context, pkg string) (all []test, err error) {
+	args := []string{"-test.list=."}
+	if pkg == contractPackage {
+		args = []string{"-test.v", "-test.run=^TestContract$/./^$"}
+	}
+	out, err := b.command(ctx, pkg, args...).Output()
+	if err != nil {
+		return nil, fmt.Errorf("list the tests of %s: %w", pkg, err)
+	}
+
+	for _, name := range listedName.FindAllString(string(out), -1) {
+		all = append(all, test{pkg, name})
+	}
+	return all, nil
+}
+
+// command returns a command that runs tests as CI does. The end of ctx also ends their nodes.
+func (b *build) command(ctx context.Context, pkg string, args ...string) *exec.Cmd {
+	selection := "quick"
+	if pkg == contractPackage {
+		selection = "all"
+	}
+
+	cmd := exec.CommandContext(ctx, b.path(pkg), args...)
+	cmd.Dir = pkg
+	cmd.Env = append(cmd.Environ(), "TESTENV="+selection, "TEST_BUILT_BINARY="+b.path(nodePackage),
+		"RAPID_SEED=1", "RAPID_CHECKS=25", "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	return cmd
+}
+
+// An outcome is the result of running a test.
+type outcome struct {
+	failed  *test       // the first subtest that has failed, or the test itself; nil if it has passed
+	reached []condition // includes the conditions that were not removed
+}
+
+// run runs t without the given conditions, until its first failure.
+func (b *build) run(ctx context.Context, t test, removed []condition) (o outcome, err error) {
+	dir, err := os.MkdirTemp("", "mutation")
+	if err != nil {
+		return o, err
+	}
+	defer os.RemoveAll(dir)
+
+	statesFile, states := filepath.Join(dir, "conditions"), make([]byte, len(b.conditions))
+	for _, c := range removed {
+		states[c.number] = mutant.Removed
+	}
+	if err := os.WriteFile(statesFile, states, 0o644); err != nil {
+		return o, err
+	}
+
+	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.name), "/", "$/^") + "$"
+	cmd := b.command(ctx, t.pkg, "-test.v=test2json", "-test.parallel=4", "-test.timeout="+t.timeout(), "-test.run="+pattern)
+	cmd.Env = append(cmd.Env, "TMPDIR="+dir, mutant.Variable+"="+statesFile)
+	if o.failed, err = awaitFailure(cmd, t); err != nil {
+		return o, err
+	}
+
+	if states, err = os.ReadFile(statesFile); err != nil {
+		return o, err
+	}
+	for _, c := range b.conditions {
+		if states[c.number]&mutant.Reached != 0 {
+			o.reached = append(o.reached, c)
+		}
+	}
+	return o, ctx.Err()
+}
+
+// timeout returns the time after which t counts as hanging.
+func (t test) timeout() string {
+	switch {
+	case t.pkg == contractPackage:
+		return "5m"
+	case strings.HasPrefix(t.pkg, "test/"):
+		return "1m"
+	}
+	return "20s"
+}
+
+var failureLine = regexp.MustCompile(`^\x16--- FAIL: (\S+)`)
+
+// awaitFailure runs cmd, which is the command for t, and returns the value for outcome.failed.
+func awaitFailure(cmd *exec.Cmd, t test) (failed *test, err error) {
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+
+	for lines := bufio.NewReader(out); err == nil && failed == nil; {
+		var line string
+		line, err = lines.ReadString('\n')
+		if match := failureLine.FindStringSubmatch(line); match != nil {
+			failed = &test{t.pkg, match[1]}
+		}
+	}
+
+	_ = cmd.Cancel() // This fails if the test has ended, and has left no nodes behind.
+	if cmd.Wait() != nil && failed == nil {
+		failed = &t
+	}
+	return failed, nil
+}
