@@ -84,13 +84,13 @@ type Streams struct {
 
 // Access says which clients may perform each action on a key.
 type Access struct {
-	Subscribe, Publish Grant
-	History            Grant // equals Subscribe if no prefix sets it
-	Presence           Grant
+	Subscribe, Publish Permission
+	History            Permission // equals Subscribe if no prefix sets it
+	Presence           Permission
 }
 
-// Grant gives a right to a class of clients.
-type Grant struct {
+// Permission gives a right to a class of clients.
+type Permission struct {
 	Class  Class
 	Prefix string // the prefix that sets Class; empty if Class is Unset
 }
@@ -175,18 +175,18 @@ func override[T any](setting, value *T) {
 	}
 }
 
-// apply overrides the grants of a with those that n sets.
+// apply overrides the permissions of a with those that n sets.
 func (a *Access) apply(n *Namespace) {
 	*a = a.merge(Access{
-		Subscribe: Grant{n.Subscribe, n.Prefix}, Publish: Grant{n.Publish, n.Prefix},
-		History: Grant{n.History, n.Prefix}, Presence: Grant{n.Presence, n.Prefix},
+		Subscribe: Permission{n.Subscribe, n.Prefix}, Publish: Permission{n.Publish, n.Prefix},
+		History: Permission{n.History, n.Prefix}, Presence: Permission{n.Presence, n.Prefix},
 	})
 }
 
-// merge returns, for each action, the grant with the longer prefix. If the prefixes are equal, it
-// takes the grant of b.
+// merge returns, for each action, the permission with the longer prefix. If the prefixes are equal,
+// it takes the permission of b.
 func (a Access) merge(b Access) Access {
-	longer := func(a, b Grant) Grant {
+	longer := func(a, b Permission) Permission {
 		if b.Class == Unset || len(a.Prefix) > len(b.Prefix) {
 			return a
 		}

@@ -18,7 +18,7 @@ func TestEachSettingComesFromTheLongestPrefixThatSetsIt(t *testing.T) {
 		namespace.Namespace{Prefix: "chat:typing:", Expire: new(time.Duration(0)), PublishRate: new(50), KeepsPresence: new(false)},
 		namespace.Namespace{Prefix: "chat:", Subscribe: namespace.Users, MaxStored: 7, Expire: new(time.Minute), KeepsPresence: new(true)},
 	)
-	users := namespace.Grant{Class: namespace.Users, Prefix: "chat:"}
+	users := namespace.Permission{Class: namespace.Users, Prefix: "chat:"}
 	typing := namespace.Origin{IsSet: true, Prefix: "chat:typing:"}
 	for key, want := range map[string]namespace.Policy{
 		"chat": {Expire: time.Hour, PublishLimits: namespace.PublishLimits{Rate: 10, Bytes: 100}},

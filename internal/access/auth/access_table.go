@@ -17,10 +17,10 @@ type Rights [Presence + 1]string
 // keys.
 func (a *Access) RightsOf(prefix string, withRules bool) (rights Rights) {
 	for action := range Presence + 1 {
-		grant, _ := a.grantFor(Request{Action: action, Key: prefix, WithRules: withRules})
-		rights[action] = grant.Class.String()
-		if grant.Class != namespace.Nobody && grant.Prefix != prefix && a.isGranted(action, prefix, withRules) {
-			rights[action] += fmt.Sprintf(" (from %q)", grant.Prefix)
+		permission, _ := a.permissionFor(Query{Action: action, Key: prefix, WithRules: withRules})
+		rights[action] = permission.Class.String()
+		if permission.Class != namespace.Nobody && permission.Prefix != prefix && a.isSet(action, prefix, withRules) {
+			rights[action] += fmt.Sprintf(" (from %q)", permission.Prefix)
 		}
 	}
 	if a.Namespaces.For(prefix).HidesHistory {
@@ -32,13 +32,13 @@ func (a *Access) RightsOf(prefix string, withRules bool) (rights Rights) {
 	return rights
 }
 
-// isGranted reports whether a namespace or a rule sets the class for the action on key.
-func (a *Access) isGranted(action Action, key string, withRules bool) bool {
-	grants := a.Namespaces.For(key).Access
+// isSet reports whether a namespace or a rule sets the class for the action on key.
+func (a *Access) isSet(action Action, key string, withRules bool) bool {
+	permissions := a.Namespaces.For(key).Access
 	if withRules {
-		grants = a.Namespaces.For(key).WithRules
+		permissions = a.Namespaces.For(key).WithRules
 	}
-	return [...]namespace.Grant{grants.Subscribe, grants.Publish, grants.History, grants.Presence}[action].Class != namespace.Unset
+	return [...]namespace.Permission{permissions.Subscribe, permissions.Publish, permissions.History, permissions.Presence}[action].Class != namespace.Unset
 }
 
 // Opening says that a change of settings lets more clients read the keys of a prefix.
@@ -74,13 +74,13 @@ func (a *Access) ClosedPrefixes(within string) []string {
 // AdmitsAnonymousReaders reports whether a client without any credential may read some keys.
 func (a *Access) AdmitsAnonymousReaders() bool {
 	return slices.ContainsFunc(a.prefixes(), func(prefix string) bool {
-		return a.isOpen(prefix) || a.Decide(Request{Action: Subscribe, Key: prefix + sampleName}) == Allowed
+		return a.isOpen(prefix) || a.Decide(Query{Action: Subscribe, Key: prefix + sampleName}) == Allowed
 	})
 }
 
 // isOpen reports whether an anonymous client may read the stored messages of the keys of a prefix.
 func (a *Access) isOpen(prefix string) bool {
-	return a.decideRead(Request{Key: prefix + sampleName}) == Allowed
+	return a.decideRead(Query{Key: prefix + sampleName}) == Allowed
 }
 
 // prefixes returns the prefixes at which the decisions of a may change.
@@ -95,10 +95,10 @@ func (a *Access) prefixes() []string {
 // sampleReader stands for a group of clients that want to read the keys of a prefix.
 type sampleReader struct {
 	description string
-	client      Request // has no Action and no Key
-	before      string  // the start of the key, before the prefix
-	after       string  // the end of the key, after the prefix
-	isUnknown   bool    // the key ends with the former separator, so it has named a namespace
+	client      Query  // has no Action and no Key
+	before      string // the start of the key, before the prefix
+	after       string // the end of the key, after the prefix
+	isUnknown   bool   // the key ends with the former separator, so it has named a namespace
 }
 
 // sampleName is a user ID and the end of a key. No configured prefix contains a zero byte.
@@ -107,29 +107,29 @@ const sampleName = "\x00"
 // sampleReaders lists the widest groups first. It is never changed.
 var sampleReaders = [...]sampleReader{
 	{description: "every client", after: sampleName},
-	{description: "every user", after: sampleName, client: Request{User: "other"}},
-	{description: "clients with a token for the key", after: sampleName, client: Request{User: "other", Proof: message.TokenProof}},
-	{description: "the user whose personal key it is", after: sampleName, client: Request{User: sampleName}},
-	{description: "every user, in keys whose namespace does not exist", after: sampleName, isUnknown: true, client: Request{User: "other"}},
-	{description: "other users than those that a key names after #", after: sampleName + "#owner", client: Request{User: "other"}},
-	{description: "the users that a key names after #", after: sampleName + "#owner", client: Request{User: "owner"}},
-	{description: "clients without a token, in keys that begin with $", before: privateMarker, after: sampleName, client: Request{User: "other"}},
+	{description: "every user", after: sampleName, client: Query{User: "other"}},
+	{description: "clients with a token for the key", after: sampleName, client: Query{User: "other", Proof: message.TokenProof}},
+	{description: "the user whose personal key it is", after: sampleName, client: Query{User: sampleName}},
+	{description: "every user, in keys whose namespace does not exist", after: sampleName, isUnknown: true, client: Query{User: "other"}},
+	{description: "other users than those that a key names after #", after: sampleName + "#owner", client: Query{User: "other"}},
+	{description: "the users that a key names after #", after: sampleName + "#owner", client: Query{User: "owner"}},
+	{description: "clients without a token, in keys that begin with $", before: privateMarker, after: sampleName, client: Query{User: "other"}},
 }
 
 // gainsAccess reports whether the change from old to next opens the keys of prefix to s, on any
 // protocol.
 func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
-	r := s.client
-	r.IsConnected = r.User != ""
-	r.Key = s.before + prefix + s.after
+	q := s.client
+	q.IsConnected = q.User != ""
+	q.Key = s.before + prefix + s.after
 	if s.isUnknown {
-		r.Key += old.Namespaces.Separator()
+		q.Key += old.Namespaces.Separator()
 	}
-	if next.Namespaces.For(r.Key) != next.Namespaces.For(prefix) && s.before != "" && prefix != "" {
+	if next.Namespaces.For(q.Key) != next.Namespaces.For(prefix) && s.before != "" && prefix != "" {
 		return false // The key does not belong to the prefix.
 	}
-	for _, r.WithRules = range [...]bool{false, true} {
-		if next.decideRead(r) > old.decideRead(r) {
+	for _, q.WithRules = range [...]bool{false, true} {
+		if next.decideRead(q) > old.decideRead(q) {
 			return true
 		}
 	}
@@ -137,12 +137,12 @@ func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
 }
 
 // decideRead returns Denied, AskBackend or Allowed for a client that wants the stored messages of a
-// key in any way. It ignores the Action of r.
-func (a *Access) decideRead(r Request) Verdict {
-	if a.isSubscribedByServer(r) && r.WithRules && a.MayResume(r, false, nil) {
+// key in any way. It ignores the Action of q.
+func (a *Access) decideRead(q Query) Verdict {
+	if a.isSubscribedByServer(q) && q.WithRules && a.MayResume(q, false, nil) {
 		return Allowed // The server subscribes the client, whatever the namespace says.
 	}
-	subscribe, history := r, r
+	subscribe, history := q, q
 	subscribe.Action, history.Action = Subscribe, History
 	verdict := a.Decide(history)
 	if asSubscriber := a.Decide(subscribe); asSubscriber >= AskBackend {

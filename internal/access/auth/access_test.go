@@ -12,7 +12,7 @@ func newAccess(isOpen bool, namespaces ...namespace.Namespace) *auth.Access {
 	return &auth.Access{Namespaces: namespace.New(namespace.Defaults{}, namespaces...), OpenByDefault: isOpen, HasUsers: true}
 }
 
-func expectVerdict(t *testing.T, a *auth.Access, r auth.Request, want auth.Verdict) {
+func expectVerdict(t *testing.T, a *auth.Access, r auth.Query, want auth.Verdict) {
 	t.Helper()
 	if got := a.Decide(r); got != want {
 		t.Errorf("Decide(%+v) = %d, want %d", r, got, want)
@@ -29,7 +29,7 @@ func TestTheLongestPrefixDecides(t *testing.T) {
 		"chat/1": namespace.Users, "chat/": namespace.Users, "chat/new": namespace.Users,
 		"chat/news": namespace.Everybody, "chat": namespace.Nobody, "other": namespace.Token,
 	} {
-		if got := a.Class(auth.Request{Key: key}); got != want {
+		if got := a.Class(auth.Query{Key: key}); got != want {
 			t.Errorf("Class(%q) = %v, want %v", key, got, want)
 		}
 	}
@@ -51,7 +51,7 @@ func TestDefaultRules(t *testing.T) {
 		{false, false, "news", auth.NeedsToken},
 	} {
 		for action, want := range []auth.Verdict{auth.Subscribe: tt.want, auth.History: tt.want, auth.Publish: auth.Denied, auth.Presence: auth.Denied} {
-			expectVerdict(t, newAccess(tt.isOpen), auth.Request{Action: auth.Action(action), Key: tt.key, WithRules: tt.centrifuge}, want)
+			expectVerdict(t, newAccess(tt.isOpen), auth.Query{Action: auth.Action(action), Key: tt.key, WithRules: tt.centrifuge}, want)
 		}
 	}
 }
@@ -61,14 +61,14 @@ func TestDefaultsAreForKeysWithoutARule(t *testing.T) {
 	t.Parallel()
 	for prefix, want := range map[string]auth.Verdict{"": auth.Denied, "$": auth.Denied, "$a": auth.Denied, "$b": auth.NeedsToken} {
 		a := newAccess(true, namespace.Namespace{Prefix: prefix, Subscribe: namespace.Nobody, IsRule: true})
-		expectVerdict(t, a, auth.Request{Key: "$a", WithRules: true}, want)
-		expectVerdict(t, a, auth.Request{Key: "$a"}, auth.Allowed)
+		expectVerdict(t, a, auth.Query{Key: "$a", WithRules: true}, want)
+		expectVerdict(t, a, auth.Query{Key: "$a"}, auth.Allowed)
 	}
 }
 
 func TestClientClassMembership(t *testing.T) {
 	t.Parallel()
-	clients := []auth.Request{
+	clients := []auth.Query{
 		{},
 		{Proof: message.TokenProof},
 		{User: "42", Proof: message.IdentityProof},
@@ -122,10 +122,10 @@ func TestMarkersReserveKeys(t *testing.T) {
 		if tt.reserved {
 			want = auth.NeedsToken
 		}
-		expectVerdict(t, a, auth.Request{Key: tt.key, User: tt.user}, want)
-		expectVerdict(t, a, auth.Request{Action: auth.Publish, Key: tt.key, User: tt.user}, want)
-		expectVerdict(t, a, auth.Request{Key: tt.key, User: tt.user, Proof: message.TokenProof}, auth.Allowed)
-		expectVerdict(t, a, auth.Request{Action: auth.History, Key: tt.key, Proof: message.TokenProof}, auth.Denied)
-		expectVerdict(t, ignoring, auth.Request{Action: auth.Publish, Key: tt.key, User: tt.user}, auth.Allowed)
+		expectVerdict(t, a, auth.Query{Key: tt.key, User: tt.user}, want)
+		expectVerdict(t, a, auth.Query{Action: auth.Publish, Key: tt.key, User: tt.user}, want)
+		expectVerdict(t, a, auth.Query{Key: tt.key, User: tt.user, Proof: message.TokenProof}, auth.Allowed)
+		expectVerdict(t, a, auth.Query{Action: auth.History, Key: tt.key, Proof: message.TokenProof}, auth.Denied)
+		expectVerdict(t, ignoring, auth.Query{Action: auth.Publish, Key: tt.key, User: tt.user}, auth.Allowed)
 	}
 }

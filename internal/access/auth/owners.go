@@ -54,6 +54,11 @@ func (a *Access) personalOwner(key string) (user string, isPersonal bool) {
 	return "", false
 }
 
+func (a *Access) isPersonal(key string) bool {
+	_, isPersonal := a.personalOwner(key)
+	return isPersonal
+}
+
 // OwnershipRules returns a text that changes whenever a change of settings may change the results
 // of OwnerOf. It ignores the keys of apps, and is empty if no other key can have an owner.
 func (a *Access) OwnershipRules() string {
@@ -108,11 +113,11 @@ func KeptKeysWarning(prefixes []string) string {
 		", because with require_owner, a key may belong to several users; if each key has one user, set personal = true in its namespace"
 }
 
-// isSubscribedByServer reports whether r.Key is the personal key to which the node itself
-// subscribes r.User.
-func (a *Access) isSubscribedByServer(r Request) bool {
-	owner, hasPrefix := strings.CutPrefix(r.Key, a.PersonalPrefix)
-	return a.PersonalPrefix != "" && hasPrefix && owner == r.User && owner != ""
+// isSubscribedByServer reports whether q.Key is the personal key to which the node itself
+// subscribes q.User.
+func (a *Access) isSubscribedByServer(q Query) bool {
+	owner, hasPrefix := strings.CutPrefix(q.Key, a.PersonalPrefix)
+	return a.PersonalPrefix != "" && hasPrefix && q.isFrom(owner)
 }
 
 // PersonalKeys returns the valid personal keys that consist of a configured prefix and user,

@@ -17,13 +17,13 @@ func TestSubscribeMarkersOpenNoPersonalKey(t *testing.T) {
 		a.PersonalPrefix = "p:#"
 		for _, action := range []auth.Action{auth.Subscribe, auth.History, auth.Presence, auth.Count} {
 			for _, key := range []string{"p:#ann", "p:#ann,bob", "p:#"} {
-				expectVerdict(t, a, auth.Request{Action: action, Key: key}, auth.NeedsToken)
-				expectVerdict(t, a, auth.Request{Action: action, Key: key, User: "bob", Proof: message.IdentityProof}, auth.NeedsToken)
-				expectVerdict(t, a, auth.Request{Action: action, Key: key, User: "bob", Proof: message.TokenProof}, auth.Allowed)
+				expectVerdict(t, a, auth.Query{Action: action, Key: key}, auth.NeedsToken)
+				expectVerdict(t, a, auth.Query{Action: action, Key: key, User: "bob", Proof: message.IdentityProof}, auth.NeedsToken)
+				expectVerdict(t, a, auth.Query{Action: action, Key: key, User: "bob", Proof: message.TokenProof}, auth.Allowed)
 			}
-			expectVerdict(t, a, auth.Request{Action: action, Key: "p:#ann", User: "ann"}, auth.Allowed)
+			expectVerdict(t, a, auth.Query{Action: action, Key: "p:#ann", User: "ann"}, auth.Allowed)
 		}
-		expectVerdict(t, a, auth.Request{Action: auth.Publish, Key: "p:#ann", User: "bob"}, auth.Allowed)
+		expectVerdict(t, a, auth.Query{Action: auth.Publish, Key: "p:#ann", User: "bob"}, auth.Allowed)
 	}
 }
 
@@ -85,16 +85,16 @@ func TestPersonalNamespaceAdmitsOnlyTheOwner(t *testing.T) {
 		for _, owner := range users {
 			for _, user := range users {
 				for action := range auth.Count + 1 {
-					r := auth.Request{Action: action, Key: "own:open:7#" + owner, User: user, Proof: message.IdentityProof}
+					r := auth.Query{Action: action, Key: "own:open:7#" + owner, User: user, Proof: message.IdentityProof}
 					if got, want := a.Decide(r) == auth.Allowed, user == owner && owner != ""; got != want {
 						t.Errorf("%+v is allowed: %v, want %v", r, got, want)
 					}
 				}
 			}
 		}
-		expectVerdict(t, a, auth.Request{Key: "own:7#ada", User: "ada"}, auth.Allowed)
-		expectVerdict(t, a, auth.Request{Key: "own:7#ada", Proof: message.TokenProof}, auth.Allowed)
-		expectVerdict(t, a, auth.Request{Key: "own:7", User: "ada", Proof: message.TokenProof}, auth.Denied)
+		expectVerdict(t, a, auth.Query{Key: "own:7#ada", User: "ada"}, auth.Allowed)
+		expectVerdict(t, a, auth.Query{Key: "own:7#ada", Proof: message.TokenProof}, auth.Allowed)
+		expectVerdict(t, a, auth.Query{Key: "own:7", User: "ada", Proof: message.TokenProof}, auth.Denied)
 	}
 }
 
@@ -102,8 +102,8 @@ func TestPrivateMarkerAppliesInAPersonalNamespace(t *testing.T) {
 	t.Parallel()
 	own := namespace.Namespace{Prefix: "own:", IsPersonal: new(true)}
 	a := &auth.Access{Namespaces: namespace.New(namespace.Defaults{Separator: ":"}, own)}
-	expectVerdict(t, a, auth.Request{Key: "$own:7#ada", User: "ada"}, auth.NeedsToken)
-	expectVerdict(t, a, auth.Request{Key: "$own:7#ada", User: "ada", Proof: message.TokenProof}, auth.Allowed)
+	expectVerdict(t, a, auth.Query{Key: "$own:7#ada", User: "ada"}, auth.NeedsToken)
+	expectVerdict(t, a, auth.Query{Key: "$own:7#ada", User: "ada", Proof: message.TokenProof}, auth.Allowed)
 }
 
 func TestKeptPrefixes(t *testing.T) {

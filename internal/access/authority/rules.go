@@ -49,9 +49,9 @@ func (a *Authority) MayResume(c grant.Claim) bool {
 	return access.MayResume(r, !c.IsListed || access.Decide(r) == auth.Allowed, c.ForceRecovery)
 }
 
-func requestOf(c *grant.Claim, action auth.Action) auth.Request {
+func requestOf(c *grant.Claim, action auth.Action) auth.Query {
 	isConnected := c.Rules == grant.Connected
-	return auth.Request{
+	return auth.Query{
 		Action: action, Key: c.Key, User: c.EntitledUser(), Proof: c.Proof(),
 		WithRules: isConnected, IsConnected: isConnected, IsSubscribed: c.IsSubscribed,
 	}
@@ -88,7 +88,7 @@ func decide(access *auth.Access, c *grant.Claim, action auth.Action) auth.Verdic
 // isAnswerOutdated reports whether the credential of r is an answer of the subscribe hook, and a
 // reload has since replaced that hook by another rule. Such an answer must not open a key that now
 // needs a token.
-func isAnswerOutdated(access *auth.Access, r auth.Request) bool {
+func isAnswerOutdated(access *auth.Access, r auth.Query) bool {
 	if r.Proof != message.BackendProof || r.IsSubscribed {
 		return false
 	}

@@ -1,0 +1,49 @@
+package auth
+
+import (
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+// Apps tells which keys belong to apps, such as those of Pusher's protocol. An app admits
+// its own clients with its own signatures, so Access decides only about the clients of other
+// protocols. These cannot publish to an app's keys, and cannot be its users; see
+// JWTConfig.IsAppUser.
+type Apps interface {
+	// OwnsKey reports whether key belongs to an app, and whether the app's own clients need a
+	// signature to read it. It must not block or allocate.
+	OwnsKey(key string) (isOwned, isPrivate bool)
+	// UserOfKey returns the user's ID if key is a user's own channel, and otherwise "". It must not
+	// block.
+	UserOfKey(key string) string
+}
+
+// ErrAppUser means that a credential names a user whom only an app's signature may name.
+var ErrAppUser = withDetail(message.ErrToken, "its user belongs to a Pusher app, and only that app may name the user")
+
+// appKey is like Apps.OwnsKey, and also works if there are no apps.
+func (a *Access) appKey(key string) (isOwned, isPrivate bool) {
+	if a.Apps == nil {
+		return false, false
+	}
+	return a.Apps.OwnsKey(key)
+}
+
+// isPrivate reports whether only clients with a token for key may use it, whatever its namespace
+// says.
+func (a *Access) isPrivate(key string) bool {
+	_, isPrivate := a.appKey(key)
+	return isPrivate
+}
+
+// isHiddenByApp reports whether q needs a token because its key belongs to an app. The members of
+// even a public channel include the app's signed-in users, so only a namespace within the app's
+// prefix can show them to other clients.
+func (a *Access) isHiddenByApp(q Query, permission namespace.Permission) bool {
+	isOwned, isPrivate := a.appKey(q.Key)
+	if isOwned && !isPrivate && q.Action == Presence {
+		isWithinApp, _ := a.appKey(permission.Prefix)
+		return !isWithinApp
+	}
+	return isPrivate
+}

@@ -1,0 +1,81 @@
+package auth
+
+import (
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+// Action is something that a client wants to do with a key.
+type Action uint8
+
+const (
+	Subscribe Action = iota // receive new messages, and resume after a message
+	Publish
+	History // read stored messages without subscribing
+	Presence
+	// Count is learning the number of subscribers. It needs the right Presence if a namespace sets
+	// that right for the key, and otherwise the right Subscribe.
+	Count
+)
+
+// Query describes a client of a public listener that wants to perform an action on a key.
+type Query struct {
+	Action Action
+	Key    string
+	User   string        // empty for an anonymous client
+	Proof  message.Proof // the kind of credential that the client has for Key
+	// WithRules means that the setting "rules" applies, and that the markers "$" and "#" also
+	// reserve keys for which no class is set. That is so for clients that identify themselves once.
+	WithRules bool
+
+	IsConnected  bool // the client has identified itself, so Access.RequiresTokens is satisfied
+	IsSubscribed bool // the client subscribes to Key, or is about to
+}
+
+func (q Query) hasTokenForKey() bool { return q.Proof == message.TokenProof }
+
+// isFrom reports whether the client belongs to user. An anonymous client belongs to nobody.
+func (q Query) isFrom(user string) bool { return q.User == user && user != "" }
+
+// holdsKey reports whether the client belongs to the class namespace.Token. A client that the
+// backend's hook has admitted as a subscriber also belongs to that class, for all actions except
+// Subscribe. This lets a namespace limit such an action to the key's subscribers.
+func (q Query) holdsKey() bool {
+	return q.Proof == message.TokenProof || q.Proof == message.BackendProof && q.Action != Subscribe
+}
+
+// meetsSubscriberClass returns false if class is a class of subscribers to which the client does
+// not belong.
+func (q Query) meetsSubscriberClass(class namespace.Class) bool {
+	switch class {
+	case namespace.Subscribers:
+		return q.IsSubscribed
+	case namespace.SubscribedUsers:
+		return q.IsSubscribed && q.User != ""
+	}
+	return true
+}
+
+// Verdict is the decision about a Query.
+type Verdict uint8
+
+const (
+	Denied     Verdict = iota // no token for the key would help
+	NeedsToken                // denied, but a token for the key would change that
+	// AskBackend means that a hook decides: the publish hook for Publish, and the subscribe hook for
+	// the other actions.
+	AskBackend
+	Allowed
+)
+
+// Err returns the reason for refusing a client with this verdict. It is nil for Allowed, and wraps
+// message.ErrToken otherwise.
+func (v Verdict) Err() error {
+	switch v {
+	case Allowed:
+		return nil
+	case NeedsToken:
+		return message.ErrToken
+	}
+	return ErrNotAllowed
+}

@@ -1,0 +1,60 @@
+package readers
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+
+	"gopush/internal/store"
+)
+
+// readersSet is the set of the one item that holds the Settings of the node that has started
+// or reloaded last.
+const readersSet = "node:readers"
+
+// savedSettings reads and writes that item.
+type savedSettings struct {
+	items store.Items
+	value []byte // the item's value, as far as this node knows
+}
+
+func newSavedSettings(items store.Items) *savedSettings {
+	// The default settings need not be saved, because they close nothing.
+	return &savedSettings{items: items, value: []byte("{}")}
+}
+
+// load returns the saved settings, and reports whether the store has valid ones.
+func (s *savedSettings) load(ctx context.Context) (last Settings, isFound bool, err error) {
+	found, err := s.items.GetItems(ctx, readersSet, []string{""})
+	if err != nil {
+		return Settings{}, false, err
+	}
+
+	isFound = found[0] != nil && json.Unmarshal(found[0].Value, &last) == nil
+	if isFound {
+		s.value = found[0].Value
+	}
+	return last, isFound, nil
+}
+
+// save writes the settings, unless the store already has them.
+func (s *savedSettings) save(ctx context.Context, next Settings) error {
+	value, _ := json.Marshal(next) // All fields can be encoded.
+	if bytes.Equal(value, s.value) {
+		return nil
+	}
+
+	if err := s.items.PutItems(ctx, []store.Item{{Set: readersSet, Value: value}}); err != nil {
+		return err
+	}
+	s.value = value
+	return nil
+}
+
+// LastNodeHadIndex reports whether the stored settings can be read, and have HasIndex. Call it
+// before Log.Run. Version 0.6.0 drops that field when it starts, which is the only trace that it
+// leaves in every kind of store.
+func LastNodeHadIndex(ctx context.Context, items store.Items) bool {
+	last, isFound, _ := newSavedSettings(items).load(ctx)
+	return isFound && last.HasIndex
+}
