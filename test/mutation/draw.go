@@ -37,43 +37,40 @@ func (d *draw) survivors(among []condition) []condition {
 // try records the survivors that t finds.
 //
 // Most tests find none, so t first runs without all survivors together. That costs no more than
-// measuring its coverage would. Only if it fails are the conditions that it has reached removed one
-// at a time. Two removals may hide each other, so the result can be too low, but not too high.
+// measuring its coverage would. Only if it fails are the conditions that it reaches removed one at a
+// time. Two removals may hide each other, so the result can be too low, but not too high.
 func (d *draw) try(ctx context.Context, t test) error {
-	for untried := d.survivors(d.conditions); len(untried) > 0; {
-		together, err := d.run(ctx, t, untried)
+	for removed := d.survivors(d.conditions); len(removed) > 0; removed = d.survivors(removed) {
+		together, err := d.run(ctx, t, removed)
 		d.noteReached(together.reached)
 		if err != nil || together.failed == nil {
 			return err
 		}
 
-		control, err := d.run(ctx, *together.failed, nil)
-		if err != nil {
-			return err
+		// A subtest is cheaper, but it may have failed only because another one has crashed its node.
+		for part := *together.failed; len(d.survivors(removed)) == len(removed); part = part.parent() {
+			if err := d.tryEach(ctx, part); err != nil || part == t {
+				return err
+			}
 		}
-		if control.failed != nil {
-			d.printf("ignored %v, which also fails with all conditions\n", control.failed)
-			return nil
-		}
-
-		suspects := d.survivors(control.reached)
-		err = parallel.Each(len(suspects), d.jobs, func(i int) error { return d.tryAlone(ctx, *together.failed, suspects[i]) })
-		if err != nil || *together.failed == t {
-			return err
-		}
-
-		// The later subtests have not run yet. If only a combination of suspects has caused the
-		// failure, they must run with the suspects in place.
-		next := d.survivors(untried)
-		if len(next) == len(untried) {
-			next = slices.DeleteFunc(next, func(c condition) bool { return slices.Contains(suspects, c) })
-		}
-		if len(next) == len(untried) {
-			return nil
-		}
-		untried = next
 	}
 	return nil
+}
+
+// tryEach runs t once for each survivor that it reaches, without only that condition.
+func (d *draw) tryEach(ctx context.Context, t test) error {
+	control, err := d.run(ctx, t, nil)
+	d.noteReached(control.reached)
+	if err != nil {
+		return err
+	}
+	if control.failed != nil {
+		d.printf("%v is ignored, because it also fails with all conditions.\n", t)
+		return nil
+	}
+
+	suspects := d.survivors(control.reached)
+	return parallel.Each(len(suspects), d.jobs, func(i int) error { return d.tryAlone(ctx, t, suspects[i]) })
 }
 
 // tryAlone records that t finds c if t fails twice without c. One failure could be chance.
@@ -84,7 +81,6 @@ func (d *draw) tryAlone(ctx context.Context, t test, c condition) error {
 			return nil // Another test has found c meanwhile.
 		}
 		o, err := d.run(ctx, t, removed)
-		d.noteReached(o.reached)
 		if err != nil || o.failed == nil {
 			return err
 		}

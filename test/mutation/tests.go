@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -32,6 +33,9 @@ const contractPackage = "test/contract"
 type test struct{ pkg, name string }
 
 func (t test) String() string { return t.pkg + " " + t.name }
+
+// parent returns the test that has started the subtest t.
+func (t test) parent() test { return test{t.pkg, path.Dir(t.name)} }
 
 var listedName = regexp.MustCompile(`(?m)^(?:Test|Fuzz)\w+$|TestContract/\S+$`)
 
@@ -81,6 +85,9 @@ func (b *build) run(ctx context.Context, t test, removed []condition) (o outcome
 		return o, err
 	}
 	defer os.RemoveAll(dir)
+	if err := os.Chmod(dir, 0o755); err != nil { // PostgreSQL runs as another user.
+		return o, err
+	}
 
 	statesFile, states := filepath.Join(dir, "conditions"), make([]byte, len(b.conditions))
 	for _, c := range removed {

@@ -22,7 +22,7 @@ var (
 		"internal/store/pg", "internal/store/postgres", "internal/store/redis", "internal/store/transfer",
 		"internal/feature/outbox", "internal/feature/simulation",
 		// These packages are tools.
-		"gopushtest", "internal/testkit/...", "internal/tool/...", "test/runner",
+		"gopushtest", "internal/testkit/...", "internal/tool/...", "test/mutation", "test/runner",
 		// These packages have the end-to-end tests of features.
 		"test/admin", "test/apps",
 		// These packages are expensive to compile and test, and are not part of the core.

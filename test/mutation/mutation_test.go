@@ -1,0 +1,62 @@
+//go:build unix
+
+package main
+
+import (
+	"context"
+	"io"
+	"slices"
+	"testing"
+)
+
+func TestEachConditionGetsASwitch(t *testing.T) {
+	const source = `package p
+func f() {
+	if a && (b || !c) {}
+	if err != nil {}
+	switch { case d: }
+	switch e { case 1: }
+}
+`
+	const want = `package p; import "gopush/test/mutation/mutant"
+func f() {
+	if mutant.Value(7, true, a) && (mutant.Value(8, false, b) || mutant.Value(9, false, !c)) {}
+	if err != nil {}
+	switch { case mutant.Value(10, false, d): }
+	switch e { case 1: }
+}
+`
+	got, found, err := addSwitches("p.go", []byte(source), 7)
+	if err != nil || string(got) != want || len(found) != 4 {
+		t.Errorf("addSwitches finds %v, %v, and returns\n%s\nwant\n%s", found, err, got, want)
+	}
+}
+
+func TestOnlyARepeatedFailureWithoutOneConditionCounts(t *testing.T) {
+	all := []condition{{number: 0}, {number: 1}}
+	whole, part := test{name: "Test"}, test{name: "Test/part"}
+	runs := 0
+	for name, tt := range map[string]struct {
+		fails func(t test, removed []condition) bool
+		want  []condition
+	}{
+		"needs the first":    {func(_ test, r []condition) bool { return slices.Contains(r, all[0]) }, all[1:]},
+		"crash of a sibling": {func(t test, r []condition) bool { return t == whole && slices.Contains(r, all[1]) }, all[:1]},
+		"needs one of both":  {func(_ test, r []condition) bool { return len(r) == 2 }, all},
+		"always fails":       {func(test, []condition) bool { return true }, all},
+		"fails by chance":    {func(test, []condition) bool { runs++; return runs%2 == 1 }, all},
+	} {
+		d := &draw{conditions: all, jobs: 1, out: io.Discard, foundBy: map[condition]test{}, isReached: map[condition]bool{}}
+		d.run = func(_ context.Context, t test, removed []condition) (outcome, error) {
+			if tt.fails(t, removed) {
+				return outcome{&part, all}, nil
+			}
+			return outcome{nil, all}, nil
+		}
+
+		err := d.try(t.Context(), whole)
+		if got := d.survivors(all); err != nil || !slices.Equal(got, tt.want) {
+			t.Errorf("%s: the survivors are %#v, %v, want %#v", name, got, err, tt.want)
+		}
+	}
+}
