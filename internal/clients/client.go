@@ -3,9 +3,9 @@ package clients
 import (
 	"time"
 
-	"gopush/internal/access/auth"
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
+	"gopush/internal/message"
 )
 
 // Conn is the state of a connection that a protocol passes to gateway.Session.SetState before it
@@ -38,11 +38,11 @@ type Client struct {
 	// serverRefreshes means that the client is not told when the connection expires. The server
 	// asks the backend at that time.
 	serverRefreshes bool
-	noPongs         bool        // see ConnectRequest.NoPongs
-	hasNoCredential bool        // neither a token nor the connect hook has admitted the client
-	isConfined      bool        // see confined.go
-	expires         uint32      // when the connection expires, in Unix seconds; 0 means never
-	signer          auth.Signer // the signer of the token; 0 without a token
+	noPongs         bool           // see ConnectRequest.NoPongs
+	hasNoCredential bool           // neither a token nor the connect hook has admitted the client
+	isConfined      bool           // see confined.go
+	expires         uint32         // when the connection expires, in Unix seconds; 0 means never
+	signer          message.Signer // the signer of the token; 0 without a token
 
 	// checked holds the result of a token check or of the connect hook, until the request that asked
 	// for it is repeated. It is nil at other times.

@@ -2,9 +2,9 @@
 // the gateway and the protocols: a protocol parses a request, calls this package, and encodes the
 // result or the error.
 //
-//	protocol ─> Service or Guard ─> grant.Claim ─> authority.Authority ─> grant.Grant
-//	                                                                          │
-//	                               gateway.Step: subscribe, read, push <──────┘
+//	protocol ─> Service or Guard ─> grant.Request ─> authority.Authority ─> grant.Grant
+//	                                                                            │
+//	                               gateway.Step: subscribe, read, push <────────┘
 //
 // Clients prove their rights in one of three ways:
 //
@@ -75,21 +75,20 @@ func New(cfg Config) *Service {
 	return &Service{cfg: cfg, guard: cfg.Guard, startPosition: cfg.Keys.Position()}
 }
 
-// claim describes the client of s, which needs the given rights in key. Its credential for the key
-// is that of its subscription, if it has one.
-func (sv *Service) claim(s gateway.Session, key string, need grant.Rights) grant.Claim {
-	client := clientOf(s)
-	c := grant.Claim{
-		Key: key, Need: need, Rules: grant.Connected, Since: sv.guard.Stamp(),
-		User: s.User(), HasKeyUser: client.hasKeyUser, Signer: uint32(client.signer),
-	}
+// request describes the client of s, which needs the given rights in key. Its credential for the
+// key is that of its subscription, if it has one.
+func (sv *Service) request(s gateway.Session, key string, need grant.Rights) grant.Request {
+	client, subscription := clientOf(s), s.Subscription(key)
+	r := grant.NewRequest(subscription.Credential(), key, need, sv.guard.Stamp()).Under(grant.Connected)
 	if client.isConfined {
-		c.Rules = grant.Signed
+		r.Rules = grant.Signed
 	}
-	if s.Subscribes(key, gateway.Live) {
-		c.Pass, c.IsSubscribed, c.IsListed = s.Subscription(key).Pass(), true, originOf(s.Subscription(key).Ref()) != byClient
-	}
-	return c
+
+	r.User, r.HasKeyUser = s.User(), client.hasKeyUser
+	r.Signer = client.signer
+	r.IsSubscribed = s.Subscribes(key, gateway.Live)
+	r.IsServerSide = originOf(subscription.Ref()) != byClient
+	return r
 }
 
 // checkKey returns ErrInvalid or ErrNamespace if no client may ask for key.

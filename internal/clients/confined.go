@@ -43,7 +43,9 @@ func (sv *Service) Stamp() grant.Stamp { return sv.guard.Stamp() }
 // IsRemoved reports whether a signature with the given stamp may be older than a removal of user
 // from key.
 func (sv *Service) IsRemoved(user, key string, since grant.Stamp) bool {
-	_, err := sv.guard.Grant(grant.Claim{Key: key, Rules: grant.Signed, User: user, Since: since})
+	r := grant.NewRequest(message.Credential{}, key, 0, since).Under(grant.Signed)
+	r.User = user
+	_, err := sv.guard.Grant(r)
 	return err != nil
 }
 
@@ -74,7 +76,7 @@ func (sv *Service) PublishGranted(s gateway.Session, push message.Push, user str
 	if limit := s.Limits().MaxMessageBytes; limit > 0 && len(push.Payload) > limit {
 		return ErrTooLarge
 	}
-	g, err := sv.guard.Grant(sv.claim(s, push.Key, grant.Publish))
+	g, err := sv.guard.Grant(sv.request(s, push.Key, grant.Publish))
 	if err != nil {
 		return accessError(err)
 	}

@@ -90,10 +90,10 @@ func (sv *Service) SubscribeUser(ctx context.Context, who Selection, g ServerSub
 		}
 		remaining.Add(1)
 		// The step waits while the connection is busy, so a removal can overtake it.
-		claim := sv.listedClaim(s, g.Key)
+		request := sv.serverSideRequest(s, g.Key)
 		s.Do(func(s gateway.Session, do *gateway.Step) {
 			sub := &Subscription{Key: g.Key, Recovery: g.Recovery, endsAt: g.Expires, done: done}
-			if err := sv.subscribeListed(s, sub, g.Options, claim, do); err != nil {
+			if err := sv.subscribeListed(s, sub, g.Options, request, do); err != nil {
 				done(err)
 			}
 		})

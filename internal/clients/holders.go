@@ -23,7 +23,7 @@ type ReadMarkers struct {
 }
 
 type readMarker struct {
-	claim    grant.Claim
+	request  grant.Request
 	question *authority.Question // not nil if the backend decides
 }
 
@@ -31,8 +31,8 @@ type readMarker struct {
 func (sv *Service) ReadMarkers(s gateway.Session, keys []string) ReadMarkers {
 	all := ReadMarkers{service: sv, byKey: make(map[string]readMarker, len(keys))}
 	for _, key := range keys {
-		m := readMarker{claim: sv.claim(s, key, grant.Subscribe)}
-		if sv.guard.Verdict(m.claim) == auth.AskBackend {
+		m := readMarker{request: sv.request(s, key, grant.Subscribe)}
+		if sv.guard.Verdict(m.request) == auth.AskBackend {
 			m.question, all.AsksBackend = &authority.Question{From: sv.caller(s, key)}, true
 		}
 		all.byKey[key] = m
@@ -45,13 +45,13 @@ func (sv *Service) ReadMarkers(s gateway.Session, keys []string) ReadMarkers {
 // message.ErrToken or message.ErrAnonymous. Holder may block, and is safe for concurrent use.
 func (all ReadMarkers) Holder(ctx context.Context, key string) (grant.Grant, message.Holder, error) {
 	sv, m := all.service, all.byKey[key]
-	holder, anonymous := sv.cfg.Gateway.HolderOf(m.claim.User, m.claim.Pass, "")
-	g, err := sv.guard.Grant(m.claim)
+	holder, anonymous := sv.cfg.Gateway.HolderOf(m.request.User, m.request.Credential, "")
+	g, err := sv.guard.Grant(m.request)
 	if err == authority.ErrAsk && m.question != nil {
 		if anonymous != nil {
 			return g, holder, anonymous
 		}
-		g, _, err = sv.guard.Ask(ctx, m.claim, *m.question)
+		g, _, err = sv.guard.Ask(ctx, m.request, *m.question)
 	}
 	switch {
 	case errors.Is(err, message.ErrToken):

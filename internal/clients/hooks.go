@@ -33,8 +33,8 @@ func (sv *Service) Forwarded(r *http.Request) hooks.Headers { return sv.guard.Ho
 // out a user that only the token for another key has named, because the backend would give that
 // client all rights of the user.
 func (sv *Service) caller(s gateway.Session, key string) hooks.Caller {
-	claim := sv.claim(s, key, 0)
-	from := hooks.Caller{Client: s.ClientID(), User: claim.EntitledUser(), Address: s.Address()}
+	request := sv.request(s, key, 0)
+	from := hooks.Caller{Client: s.ClientID(), User: request.EntitledUser(), Address: s.Address()}
 	from.Transport, from.Protocol = connOf(s).Transport()
 	if extra := clientOf(s).extra; extra != nil {
 		from.Meta, from.Headers = extra.meta, extra.headers

@@ -44,15 +44,15 @@ func (h *HTTP) StreamReader(r *http.Request, key string) (grant.Grant, error) {
 func (h *HTTP) admitSubscriber(r *http.Request, key string, need grant.Rights) (grant.Grant, error) {
 	ctx, q := r.Context(), h.question(r, web.ClientToken(r))
 	q.From.Headers = h.Guard.Hooks.Forwarded(r)
-	c := grant.Claim{Key: key, Need: need, Rules: grant.AnyProtocol, Since: h.Guard.Stamp()}
-	if err := h.Guard.identifyClient(ctx, &c, q); err != nil {
+	request := grant.NewRequest(message.Credential{}, key, need, h.Guard.Stamp()).Under(grant.AnyProtocol)
+	if err := h.Guard.identifyClient(ctx, &request, q); err != nil {
 		return grant.Grant{}, err
 	}
-	g, err := h.Guard.Resolve(ctx, c, q)
+	g, err := h.Guard.Resolve(ctx, request, q)
 	if err == nil {
 		err = web.ReserveAnswer(r, key)
 	}
-	if err == nil && c.Pass.User() != "" {
+	if err == nil && request.Credential.User() != "" {
 		err = h.hold(ctx, g)
 	}
 	return g, err
@@ -66,7 +66,7 @@ func (h *HTTP) hold(ctx context.Context, g grant.Grant) error {
 		return err
 	}
 	// The identity may come from the connect hook, which package auth does not report as accepted.
-	identity := g.Pass().Bearer
+	identity := g.Credential().Bearer
 	if !h.Users.Accept(identity.User, identity.IssuedAt) {
 		return auth.ErrRevoked
 	}
@@ -79,45 +79,50 @@ func (h *HTTP) hold(ctx context.Context, g grant.Grant) error {
 // The hooks get no cookies from such a request. Any web page can send it with a script element,
 // without an Origin header, and read the answer (JSONP).
 func (h *HTTP) History(r *http.Request, key, token string) (grant.Grant, error) {
-	return h.admitReader(r, grant.Claim{Key: key, Need: grant.History, Rules: grant.Legacy}, token)
+	return h.admitReader(r, key, token, grant.History)
 }
 
 // Presence is like History, for the members of key.
 func (h *HTTP) Presence(r *http.Request, key, token string) (grant.Grant, error) {
-	return h.admitReader(r, grant.Claim{Key: key, Need: grant.Presence}, token)
+	return h.admitReader(r, key, token, grant.Presence)
 }
 
-func (h *HTTP) admitReader(r *http.Request, c grant.Claim, token string) (g grant.Grant, err error) {
+func (h *HTTP) admitReader(r *http.Request, key, token string, need grant.Rights) (g grant.Grant, err error) {
 	if err := h.CheckLease(); err != nil {
 		return g, err
 	}
-	c.Since = h.Guard.Stamp()
-	if c.Rules != grant.Legacy || !h.Guard.Access().HasOpenHistory(c.Key) {
-		c.Pass, err = h.Guard.Authorize(r.Context(), c.Key, token)
+
+	request := grant.NewRequest(message.Credential{}, key, need, h.Guard.Stamp()).Under(grant.Legacy)
+	switch {
+	case need == grant.Presence: // A list of keys gives no right to their members.
+		request.Credential, err = h.Guard.authorizeUnlisted(r.Context(), key, token)
+	case !h.Guard.Access().HasOpenHistory(key):
+		request.Credential, err = h.Guard.Authorize(r.Context(), key, token)
 	}
+
 	if err == nil {
-		g, err = h.Guard.Resolve(r.Context(), c, h.question(r, token))
+		g, err = h.Guard.Resolve(r.Context(), request, h.question(r, token))
 	}
 	if err != nil {
-		h.Guard.Log.Debug("token refused", "key", c.Key, "err", err)
+		h.Guard.Log.Debug("token refused", "key", key, "err", err)
 		return g, err
 	}
-	return g, web.ReserveAnswer(r, c.Key)
+	return g, web.ReserveAnswer(r, key)
 }
 
 func (h *HTTP) question(r *http.Request, token string) authority.Question {
 	return authority.Question{From: hooks.Caller{Transport: "http", Address: fair.AddressOf(h.Gateway.ClientOf(r).Addr())}, Token: token}
 }
 
-// identifyClient checks the client's token, or asks the connect hook, and puts the result into c.
-func (g *Guard) identifyClient(ctx context.Context, c *grant.Claim, q authority.Question) (err error) {
-	if q.Token == "" && g.connectHookDecides(c.Key, q.From) {
-		connection, err := g.askConnect(ctx, q.From, c.Key)
-		g.useConnection(c, connection)
+// identifyClient checks the client's token, or asks the connect hook, and puts the result into r.
+func (g *Guard) identifyClient(ctx context.Context, r *grant.Request, q authority.Question) (err error) {
+	if q.Token == "" && g.connectHookDecides(r.Key, q.From) {
+		connection, err := g.askConnect(ctx, q.From, r.Key)
+		g.useConnection(r, connection)
 		return err
 	}
 
-	_, err = g.verifyToken(ctx, c, q.Token)
+	_, err = g.verifyToken(ctx, r, q.Token)
 	return err
 }
 
@@ -131,7 +136,7 @@ func (g *Guard) connectHookDecides(key string, from hooks.Caller) bool {
 	if from.Headers != "" {
 		return true
 	}
-	return !g.Allows(key, message.VerifiedToken{}) && g.userCouldSubscribe(key)
+	return !g.Allows(key, message.Credential{}) && g.userCouldSubscribe(key)
 }
 
 // User returns the connection credential of a request that concerns a user, and no key. That is a
@@ -139,32 +144,32 @@ func (g *Guard) connectHookDecides(key string, from hooks.Caller) bool {
 // no user if the client is anonymous.
 //
 // The hook gets the cookies of r, so the caller must have checked the origin of the request.
-func (h *HTTP) User(r *http.Request) (pass message.VerifiedToken, err error) {
+func (h *HTTP) User(r *http.Request) (credential message.Credential, err error) {
 	ctx, q := r.Context(), h.question(r, web.ClientToken(r))
 	// As for a connection, a node without keys for JWTs leaves the decision to the hook.
 	ignoresTokens := !h.Guard.JWT.Enabled() && !h.Guard.Access().ChecksTokens
 	isLeftToHook := q.Token == "" || ignoresTokens
 	switch {
 	case h.Guard.IsConnectionToken(q.Token):
-		pass, err = h.Guard.identify(ctx, q.Token)
+		credential, err = h.Guard.identify(ctx, q.Token)
 	case isLeftToHook && h.Guard.Hooks.Has(hooks.Connect):
 		q.From.Headers = h.Guard.Hooks.Forwarded(r)
 		var connection *auth.Connection
 		connection, err = h.Guard.askConnect(ctx, q.From)
-		pass = h.Guard.JWT.IdentityPass(connection)
+		credential = h.Guard.JWT.ConnectionCredential(connection)
 	case q.Token != "":
 		err = &web.Error{Status: http.StatusForbidden, Code: "token", Message: "this path needs a connection token, which names a user and no key"}
 	}
-	if err != nil || pass.User() == "" {
-		return pass, err
+	if err != nil || credential.User() == "" {
+		return credential, err
 	}
 
 	if err := h.Users.CatchUp(ctx); err != nil {
-		return pass, err
+		return credential, err
 	}
-	pass, err = h.Guard.JWT.Confirm(pass)
-	if err == nil && !h.Users.Accept(pass.User(), pass.Bearer.IssuedAt) {
+	credential, err = h.Guard.JWT.Confirm(credential)
+	if err == nil && !h.Users.Accept(credential.User(), credential.Bearer.IssuedAt) {
 		err = auth.ErrRevoked
 	}
-	return pass, err
+	return credential, err
 }

@@ -26,8 +26,8 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 	if err := sv.checkKey(s, key); err != nil {
 		return err
 	}
-	claim, limits := sv.claim(s, key, grant.Publish), s.Limits()
-	g, err := sv.guard.Grant(claim)
+	request, limits := sv.request(s, key, grant.Publish), s.Limits()
+	g, err := sv.guard.Grant(request)
 	switch {
 	case len(payload) == 0:
 		return ErrInvalid
@@ -53,7 +53,7 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 
 	push.Payload = bytes.Clone(push.Payload)
 	if err == authority.ErrAsk {
-		sv.queuePublish(s, heldPublish{claim, push, answer, s.Defer(len(push.Key) + push.Size())})
+		sv.queuePublish(s, heldPublish{request, push, answer, s.Defer(len(push.Key) + push.Size())})
 		return nil
 	}
 	startPush(g, push, answer, do)
@@ -119,10 +119,10 @@ func pushError(err error) error {
 
 // heldPublish is a publish that needs the approval of the publish hook.
 type heldPublish struct {
-	claim   grant.Claim
-	push    message.Push
-	answer  Answer
-	request gateway.Deferred
+	request  grant.Request
+	push     message.Push
+	answer   Answer
+	deferred gateway.Deferred
 }
 
 // queuePublish passes a publish to the hook. The hook gets the publishes of a connection one at a
@@ -138,10 +138,10 @@ func (sv *Service) queuePublish(s gateway.Session, held heldPublish) {
 func (sv *Service) startOldestPublish(s gateway.Session, extra *extra) {
 	held := extra.publishes[0]
 	// The client may have replaced its tokens while the publish was waiting.
-	current := sv.claim(s, held.push.Key, grant.Publish)
-	held.claim.Signer = current.Signer
+	current := sv.request(s, held.push.Key, grant.Publish)
+	held.request.Signer = current.Signer
 	if current.IsSubscribed {
-		held.claim.Pass = current.Pass
+		held.request.Credential = current.Credential
 	}
 	from, owner := sv.caller(s, held.push.Key), quota.Owner{User: s.User(), Address: s.Address()}
 	thenNext := func(answer step) step {
@@ -156,8 +156,8 @@ func (sv *Service) startOldestPublish(s gateway.Session, extra *extra) {
 			}
 		}
 	}
-	callHook(s, held.request, func(ctx context.Context) step {
-		result, err := sv.guard.Approve(ctx, held.claim, from, held.push.Payload)
+	callHook(s, held.deferred, func(ctx context.Context) step {
+		result, err := sv.guard.Approve(ctx, held.request, from, held.push.Payload)
 		if err != nil {
 			return thenNext(held.answer.refuse(err))
 		}

@@ -29,22 +29,22 @@ type permission struct {
 // If the backend must be asked, the first call starts that and returns ErrPending, and the second
 // call returns the result.
 func (sv *Service) GrantRead(s gateway.Session, key string, need grant.Rights, do *gateway.Step) (grant.Grant, error) {
-	c, claim := clientOf(s), sv.claim(s, key, need)
+	c, request := clientOf(s), sv.request(s, key, need)
 	var asked *permission
 	if c.extra != nil {
 		asked, c.extra.permission = c.extra.permission, nil
 	}
-	if err := sv.checkRead(s, &claim); err != nil {
+	if err := sv.checkRead(s, &request); err != nil {
 		return grant.Grant{}, err
 	}
-	g, err := sv.guard.Grant(claim)
+	g, err := sv.guard.Grant(request)
 	// An answer about another key belongs to a request that has ended without it.
 	if err == authority.ErrAsk && asked != nil && asked.key == key {
 		g, err = asked.grant, asked.err
 	} else if err == authority.ErrAsk {
 		q := authority.Question{From: sv.caller(s, key)}
 		do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-			g, err := sv.guard.Resolve(ctx, claim, q)
+			g, err := sv.guard.Resolve(ctx, request, q)
 			return dst, func(gateway.Session) { c.ensureExtra().permission = &permission{key, g, err} }
 		}
 		return g, ErrPending
@@ -56,15 +56,15 @@ func (sv *Service) GrantRead(s gateway.Session, key string, need grant.Rights, d
 	return g, nil
 }
 
-// checkRead returns an error if no client could make the read that c describes.
-func (sv *Service) checkRead(s gateway.Session, c *grant.Claim) error {
-	if c.Need == grant.Subscribe && c.IsSubscribed {
+// checkRead returns an error if no client could make the read that r describes.
+func (sv *Service) checkRead(s gateway.Session, r *grant.Request) error {
+	if r.Need == grant.Subscribe && r.IsSubscribed {
 		return nil // A backend may have subscribed the client to a key that it could not ask for.
 	}
-	if err := sv.checkKey(s, c.Key); err != nil {
+	if err := sv.checkKey(s, r.Key); err != nil {
 		return err
 	}
-	if p := sv.guard.Access().Namespaces.For(c.Key); c.Need == grant.Presence && !p.ListsMembers() || c.Need&grant.History != 0 && p.HidesHistory {
+	if p := sv.guard.Access().Namespaces.For(r.Key); r.Need == grant.Presence && !p.ListsMembers() || r.Need&grant.History != 0 && p.HidesHistory {
 		return ErrNotAvailable
 	}
 	return nil
@@ -81,7 +81,7 @@ func (sv *Service) holderWith(s gateway.Session, key string, need grant.Rights, 
 	if err != nil {
 		return g, message.Holder{}, err
 	}
-	holder, err := sv.cfg.Gateway.HolderOf(s.User(), g.Pass(), device)
+	holder, err := sv.cfg.Gateway.HolderOf(s.User(), g.Credential(), device)
 	if err != nil {
 		return g, holder, Explained{ErrDenied, err}
 	}
@@ -151,10 +151,10 @@ func (sv *Service) InboxReader(s gateway.Session, key string, do *gateway.Step) 
 // Stream returns the grant of a client that may use the stream at key. The client must subscribe to
 // the key, and must be allowed to resume that subscription.
 func (sv *Service) Stream(s gateway.Session, key string) (grant.Grant, error) {
-	claim := sv.claim(s, key, grant.Subscribe|grant.Resume)
-	claim.AsksToResume = true
-	switch g, err := sv.guard.Grant(claim); {
-	case !claim.IsSubscribed:
+	request := sv.request(s, key, grant.Subscribe|grant.Resume)
+	request.AsksToResume = true
+	switch g, err := sv.guard.Grant(request); {
+	case !request.IsSubscribed:
 		return grant.Grant{}, ErrDenied
 	case s.Subscription(key).Ref()&deniedResume != 0, errors.Is(err, auth.ErrResume):
 		return grant.Grant{}, Explained{ErrDenied, auth.ErrResume}

@@ -31,21 +31,20 @@ const (
 // error, or for nil once the position is durable. Receipts are answered in order, and do not delay
 // other output.
 func (r Receipts) Acknowledge(s gateway.Session, device string, id int64, answer func(dst []byte, err error) []byte, do *gateway.Step) {
-	claim := claimOfSubscriber(s, gateway.Subscriber{Key: s.Names(gateway.Live)[0]})
-	claim.User, claim.Since = s.User(), r.Guard.Stamp()
+	request := r.Guard.requestOfSubscriber(s, gateway.Subscriber{Key: s.Names(gateway.Live)[0]})
 
 	do.Background, do.Key, do.MaxWait = true, receiptQueue, maxReceiptWait
 	do.Busy = answer(nil, message.ErrUnavailable)
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
-		g, refusal := r.Guard.Grant(claim)
-		holder, anonymous := r.Positions.HolderOf(claim.User, claim.Pass, device)
+		g, refusal := r.Guard.Grant(request)
+		holder, anonymous := r.Positions.HolderOf(request.User, request.Credential, device)
 		err := cmp.Or(refusal, anonymous)
 		if err == nil {
 			_, err = r.Positions.Acknowledge(ctx, positions.Ack{Grant: g, Holder: holder, ID: id})
 		}
 
 		if err != nil {
-			r.Guard.Log.Debug("receipt refused", "key", claim.Key, "device", device, "err", err)
+			r.Guard.Log.Debug("receipt refused", "key", request.Key, "device", device, "err", err)
 		}
 		return answer(dst, err), nil
 	}

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 
 	"gopush/internal/access/auth"
@@ -17,16 +18,16 @@ import (
 func (sv *Service) Recheck(ctx context.Context) (ended int) {
 	sv.cfg.Gateway.Visit(nil, func(s gateway.Session) (more bool) {
 		switch c := identifiedClient(s); {
-		case c != nil && c.signer != 0 && !sv.guard.JWT.Trusts(c.signer), c != nil && c.hasNoCredential && sv.guard.Access().RequiresTokens:
+		case c != nil && sv.needsNewToken(c):
 			c.closeExpired(s)
 		case c != nil:
 			s.EndForbidden(func(sub gateway.Subscriber) (stays, getsNotices bool) {
-				stays, getsNotices = sv.guard.rights(sv.claim(s, sub.Key, grant.Subscribe))
+				stays, getsNotices = sv.guard.rights(sv.request(s, sub.Key, grant.Subscribe))
 				return stays, getsNotices || s.Subscription(sub.Key).Ref()&forcedNotices != 0
 			})
 		case s.Kind() == gateway.Public:
 			ended += s.EndForbidden(func(sub gateway.Subscriber) (stays, getsNotices bool) {
-				return sv.guard.rights(claimOfSubscriber(s, sub))
+				return sv.guard.rights(sv.guard.requestOfSubscriber(s, sub))
 			})
 		}
 		return ctx.Err() == nil
@@ -34,22 +35,34 @@ func (sv *Service) Recheck(ctx context.Context) (ended int) {
 	return ended
 }
 
-// rights reports whether the subscriber of c may stay, and whether it may get joins and leaves.
-func (g *Guard) rights(c grant.Claim) (stays, getsNotices bool) {
-	return g.Verdict(c) == auth.Allowed, g.notifiesAll(c.Key) || g.seesMembers(c)
+// needsNewToken reports whether the current settings would not let the client connect as it has.
+func (sv *Service) needsNewToken(c *Client) bool {
+	if c.hasNoCredential {
+		return sv.guard.Access().RequiresTokens
+	}
+	return sv.guard.JWT.IsWithdrawn(c.signer)
 }
 
-// claimOfSubscriber describes a subscription of a client that sends a credential with each key.
-func claimOfSubscriber(s gateway.Session, sub gateway.Subscriber) grant.Claim {
-	c := grant.Claim{Key: sub.Key, Need: grant.Subscribe, Pass: s.Subscription(sub.Key).Pass(), IsSubscribed: true}
-	c.IsListed = c.Pass.IsListed()
-	if sub.Reads {
-		c.Need |= grant.History
-	}
+// rights reports whether the subscriber of r may stay, and whether it may get joins and leaves.
+func (g *Guard) rights(r grant.Request) (stays, getsNotices bool) {
+	return g.Verdict(r) == auth.Allowed, g.notifiesAll(r.Key) || g.seesMembers(r)
+}
+
+// requestOfSubscriber describes a subscription of a client that sends a credential with each key.
+func (g *Guard) requestOfSubscriber(s gateway.Session, sub gateway.Subscriber) grant.Request {
 	// Count the user only if the subscription was made with a credential. Otherwise the
 	// subscription would keep the user's rights after the user's credential has ended.
-	if c.Pass.Tag() != 0 {
-		c.Pass.Bearer = &message.Bearer{Identity: s.Identity()}
+	credential := s.Subscription(sub.Key).Credential()
+	if credential.Kind != message.NoCredential {
+		credential.Bearer = cmp.Or(credential.Bearer, new(message.Bearer))
+		credential.Bearer.Identity = s.Identity()
 	}
-	return c
+
+	r := grant.NewRequest(credential, sub.Key, grant.Subscribe, g.Stamp())
+	r.User = s.User()
+	r.IsSubscribed = true
+	if sub.Reads {
+		r.Need |= grant.History
+	}
+	return r
 }

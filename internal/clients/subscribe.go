@@ -118,11 +118,11 @@ func (sv *Service) Subscribe(s gateway.Session, sub *Subscription, do *gateway.S
 	return nil
 }
 
-// admit tells the gateway how to complete the claim of j: not at all, by checking its token, or by
+// admit tells the gateway how to complete the request of j: not at all, by checking its token, or by
 // asking the backend. It returns an error if the subscription is refused without any check.
 func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) error {
-	j.Claim = sv.claim(s, j.Key, grant.Subscribe)
-	j.Claim.AsksToResume = sub.Recovery.IsRequested || sub.Device.Name != ""
+	j.Access = sv.request(s, j.Key, grant.Subscribe)
+	j.Access.AsksToResume = sub.Recovery.IsRequested || sub.Device.Name != ""
 	if err := sv.guard.Access().CheckKey(j.Key); err != nil {
 		return err
 	}
@@ -137,12 +137,13 @@ func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) 
 	}
 	j.Secret = keyUser != ""
 	if !j.Secret && sub.Token != "" {
-		j.Secret = sv.mustCheckToken(j.Claim, sub, &claims)
+		j.Secret = sv.mustCheckToken(j.Access, sub, &claims)
 	}
 
-	expected := j.Claim // the claim as it will be if the token is valid
+	expected := j.Access // the request as it will be if the token is valid
 	if j.Secret {
-		expected.User, expected.Pass = cmp.Or(keyUser, j.Claim.EntitledUser()), auth.AssumedPass(true, nil)
+		expected.User = cmp.Or(keyUser, j.Access.EntitledUser())
+		expected.Credential = message.Credential{Kind: message.KeyJWT}
 	}
 	switch verdict := sv.guard.Verdict(expected); {
 	case verdict == auth.AskBackend:
@@ -165,7 +166,7 @@ func (sv *Service) admit(s gateway.Session, j *gateway.Join, sub *Subscription) 
 
 // mustCheckToken reports whether the token of sub, which has the given claims, must be checked. By
 // default, a token that makes no difference is ignored.
-func (sv *Service) mustCheckToken(client grant.Claim, sub *Subscription, claims *auth.Subscription) bool {
+func (sv *Service) mustCheckToken(client grant.Request, sub *Subscription, claims *auth.Subscription) bool {
 	access := sv.guard.Access()
 	policy, override := access.Namespaces.For(client.Key), claims.Override
 	if policy.Resume == namespace.ResumeDefault {
@@ -198,31 +199,31 @@ func noteKeyUser(s gateway.Session, user string) bool {
 func (sv *Service) askSubscribeHook(s gateway.Session, j *gateway.Join, sub *Subscription) {
 	q := authority.Question{From: sv.caller(s, j.Key), Token: sub.Token, Data: bytes.Clone(sub.Data)}
 	j.Ask = func(ctx context.Context, j *gateway.Join) error {
-		g, answer, err := sv.guard.Ask(ctx, j.Claim, q)
+		g, answer, err := sv.guard.Ask(ctx, j.Access, q)
 		if err != nil {
 			return err
 		}
-		j.Claim = g.Claim()
+		j.Access = g.Request()
 		// The Service ends the subscription, or asks the sub_refresh hook.
-		j.Claim.Pass.RecheckIn = 0
+		j.Access.Credential.RecheckIn = 0
 		// The event loop does not use sub until the gateway calls Joined.
 		sub.options, sub.endsAt = answer.Options, answer.Expires
-		sv.applyOptions(j, sub, j.Claim)
+		sv.applyOptions(j, sub, j.Access)
 		sv.limitToPresent(j, sub)
 		return nil
 	}
 }
 
 // applyOptions sets how the subscription j takes part in presence, and whether it may resume. The
-// claim describes the client as it is once its credential has been checked.
-func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client grant.Claim) {
+// request describes the client as it is once its credential has been checked.
+func (sv *Service) applyOptions(j *gateway.Join, sub *Subscription, client grant.Request) {
 	describeMember(j, &sub.options)
 	client.ForceRecovery = sub.options.Override.ForceRecovery
-	j.Claim.ForceRecovery, sub.isLiveOnly = client.ForceRecovery, !sv.guard.MayResume(client)
+	j.Access.ForceRecovery, sub.isLiveOnly = client.ForceRecovery, !sv.guard.MayResume(client)
 	if sub.isLiveOnly {
 		j.Ref |= deniedResume
 	}
-	isGranted := client.IsListed || client.Proof() == message.BackendProof
+	isGranted := client.IsListed() || client.Proof() == message.BackendProof
 	switch force := sub.options.Override.ForcePushJoinLeave; {
 	case force != nil && *force:
 		j.Notices, j.Ref = true, j.Ref|forcedNotices
@@ -299,7 +300,7 @@ func (sv *Service) RefreshSubscription(s gateway.Session, sub *Subscription, do 
 	sub.isRefresh, sub.expires, sub.options.Info = true, claims.Expires, claims.Info
 	do.Join = append(do.Join, gateway.Join{
 		JoinRequest: gateway.JoinRequest{Key: key, Token: sub.Token, Encoding: connOf(s).Encoding(), Note: sub},
-		JoinGrant:   gateway.JoinGrant{Claim: sv.claim(s, key, grant.Subscribe), Secret: true},
+		JoinAccess:  gateway.JoinAccess{Access: sv.request(s, key, grant.Subscribe), Secret: true},
 	})
 	return nil
 }

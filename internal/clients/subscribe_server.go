@@ -16,21 +16,22 @@ import (
 // options. A protocol that verifies a signature of its own calls it. The subscription uses the
 // connection's device.
 func (sv *Service) SubscribeGranted(s gateway.Session, sub *Subscription, options auth.Options, do *gateway.Step) error {
-	return sv.subscribeListed(s, sub, options, sv.listedClaim(s, sub.Key), do)
+	return sv.subscribeListed(s, sub, options, sv.serverSideRequest(s, sub.Key), do)
 }
 
-// listedClaim describes a client that a backend subscribes to key now.
-func (sv *Service) listedClaim(s gateway.Session, key string) grant.Claim {
-	c := sv.claim(s, key, grant.Subscribe)
-	c.Pass, c.IsListed = message.VerifiedToken{}, true
-	return c
+// serverSideRequest describes a client that a backend subscribes to key now.
+func (sv *Service) serverSideRequest(s gateway.Session, key string) grant.Request {
+	request := sv.request(s, key, grant.Subscribe)
+	request.Credential = message.Credential{}
+	request.IsServerSide = true
+	return request
 }
 
-func (sv *Service) subscribeListed(s gateway.Session, sub *Subscription, options auth.Options, c grant.Claim, do *gateway.Step) error {
+func (sv *Service) subscribeListed(s gateway.Session, sub *Subscription, options auth.Options, request grant.Request, do *gateway.Step) error {
 	err := sv.CheckSubscribe(s, sub.Key, do)
 	if err == nil {
 		sub.options = options
-		sv.addServerJoin(s, sub, byServer, c, do)
+		sv.addServerJoin(s, sub, byServer, request, do)
 	}
 	return err
 }
@@ -38,24 +39,25 @@ func (sv *Service) subscribeListed(s gateway.Session, sub *Subscription, options
 // addTokenSubscriptions subscribes the client to the keys that its connection token or the connect
 // hook names.
 func (sv *Service) addTokenSubscriptions(s gateway.Session, id *Identity, r *ConnectRequest, do *gateway.Step) {
-	var pass message.VerifiedToken
+	// The Client keeps the signer and the expiry. The hash lets the records name the token.
+	var credential message.Credential
 	if len(id.Channels) > 0 && id.Signer != 0 {
-		pass.Hash = sha256.Sum256([]byte(r.Token))
+		credential = message.Credential{Kind: message.KeyJWT, Hash: sha256.Sum256([]byte(r.Token))}
 	}
 
 	for _, key := range id.Channels {
-		c := sv.listedClaim(s, key)
-		c.Pass = pass
+		request := sv.serverSideRequest(s, key)
+		request.Credential = credential
 		if id.ByHook {
-			c.Since = id.askedAt
+			request.Since = id.askedAt
 		}
 
 		switch {
 		case !s.Subscribes(key, gateway.Live):
-			sv.addServerJoin(s, r.subscription(key, id.Subs[key]), byToken, c, do)
+			sv.addServerJoin(s, r.subscription(key, id.Subs[key]), byToken, request, do)
 		case originOf(s.Subscription(key).Ref()) == byToken:
 			// If there is no grant, the removal or reload that is the cause ends the subscription.
-			if g, err := sv.guard.Grant(c); err == nil {
+			if g, err := sv.guard.Grant(request); err == nil {
 				s.Admit(g)
 			}
 			s.Subscription(key).SetInfo(string(id.Subs[key].Info))
@@ -76,7 +78,7 @@ func (sv *Service) addPersonalSubscription(s gateway.Session, r *ConnectRequest,
 			sv.cfg.Log.Warn("a user gets no personal key, because that key would be invalid", "user", s.User(), "err", err)
 		})
 	} else if !containsKey(do.Join, key) {
-		sv.addServerJoin(s, r.subscription(key, auth.Options{}), byServer, sv.listedClaim(s, key), do)
+		sv.addServerJoin(s, r.subscription(key, auth.Options{}), byServer, sv.serverSideRequest(s, key), do)
 	}
 }
 
@@ -86,16 +88,16 @@ func (r *ConnectRequest) subscription(key string, options auth.Options) *Subscri
 	return &Subscription{Key: key, Note: r.Note, WantsNotices: wish.WantsNotices, Recovery: wish.Recovery, options: options}
 }
 
-func (sv *Service) addServerJoin(s gateway.Session, sub *Subscription, origin uint16, c grant.Claim, do *gateway.Step) {
+func (sv *Service) addServerJoin(s gateway.Session, sub *Subscription, origin uint16, request grant.Request, do *gateway.Step) {
 	j := gateway.Join{JoinRequest: gateway.JoinRequest{Key: sub.Key, Ref: origin}}
 	if sub.Roster.Member != nil {
-		c.User = sub.Roster.Member.User
+		request.User = sub.Roster.Member.User
 	}
-	j.Claim = c
+	j.Access = request
 	if atSubscriptionLimit(s, do) {
 		j.Why = gateway.SubscriberLimit
 	}
 	sub.Device = clientOf(s).Device()
-	sv.applyOptions(&j, sub, c)
+	sv.applyOptions(&j, sub, request)
 	sv.addJoin(s, &j, sub, do)
 }

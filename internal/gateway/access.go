@@ -18,22 +18,22 @@ type Access interface {
 	// WantsToken reports whether j.Token, which may be empty, must be verified.
 	WantsToken(j *Join) bool
 	// Verify verifies j.Token.
-	Verify(ctx context.Context, j *Join) (message.VerifiedToken, error)
-	// MayBeRevoked reports whether the verified token of c may have been revoked since c.Since.
-	MayBeRevoked(c grant.Claim) bool
+	Verify(ctx context.Context, j *Join) (message.Credential, error)
+	// MayBeRevoked reports whether the verified token of r may have been revoked since r.Since.
+	MayBeRevoked(r grant.Request) bool
 	// Review applies the access rules to the subscriptions of one request. It sets Join.Why to
 	// refuse a subscription, or Join.Ask to let a hook decide.
 	Review(s Session, joins []Join)
-	// The Issuer makes the final decision about each Join.Claim.
+	// The Issuer makes the final decision about each Join.Access.
 	grant.Issuer
 
 	// Extend checks the token of a subscription again when its RecheckIn has elapsed. The argument
 	// "idle" is the time since the client last sent something, rounded up to a second. A refusal
 	// ends the subscription. After a failure, Extend is called again.
-	Extend(ctx context.Context, key string, pass message.VerifiedToken, idle time.Duration) (message.VerifiedToken, error)
+	Extend(ctx context.Context, key string, credential message.Credential, idle time.Duration) (message.Credential, error)
 	// AcceptIdentity reports whether no ban applies to the identity that a connection has just got.
 	AcceptIdentity(identity message.Identity) bool
-	// AddRemoval makes the Issuer refuse the earlier claims that r concerns.
+	// AddRemoval makes the Issuer refuse the earlier requests that r concerns.
 	AddRemoval(r grant.Removal)
 }
 

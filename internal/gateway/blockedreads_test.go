@@ -308,8 +308,8 @@ func TestRejectedTokenCheckIsAnsweredOnce(t *testing.T) {
 	now := time.Now()
 	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *command.Config) {
 		cfg.Now = func() time.Time { return now }
-		cfg.Authorize = func(context.Context, string, string) (message.VerifiedToken, error) {
-			return message.VerifiedToken{Hash: [32]byte{1}}, nil
+		cfg.Authorize = func(context.Context, string, string) (message.Credential, error) {
+			return message.Credential{Kind: message.KeyJWT, Hash: [32]byte{1}}, nil
 		}
 	})
 	f.ln.kind = Public
@@ -332,11 +332,11 @@ func TestFailedRecheckClosesSubscriber(t *testing.T) {
 	now, good := time.Now(), true
 	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *command.Config) {
 		cfg.Now = func() time.Time { return now }
-		cfg.Authorize = func(context.Context, string, string) (message.VerifiedToken, error) {
+		cfg.Authorize = func(context.Context, string, string) (message.Credential, error) {
 			if !good {
-				return message.VerifiedToken{}, message.ErrToken
+				return message.Credential{}, message.ErrToken
 			}
-			return message.VerifiedToken{Hash: [32]byte{1}}, nil
+			return message.Credential{Kind: message.KeyJWT, Hash: [32]byte{1}}, nil
 		}
 	})
 	f.ln.kind = Public

@@ -72,8 +72,8 @@ const (
 
 	isWebSocket // requests and messages are WebSocket messages
 	deflates    // permessage-deflate was negotiated
-	// tokenExpires means that the first subscription has a token that expires. The token's hash is
-	// in tokenChecker.hashes.
+	// tokenExpires means that the first subscription has a token that expires. A part of the
+	// packedCredential is then in tokenChecker.rests.
 	tokenExpires
 	mayHandOver // the connection may be handed over to net/http at its next request
 	listensOnly // the client sends only heartbeats, or nothing

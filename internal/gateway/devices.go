@@ -19,7 +19,7 @@ import (
 // Positions keeps the positions of devices. *positions.Service implements the interface and
 // documents the methods. Only Position and Flush may block.
 type Positions interface {
-	HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error)
+	HolderOf(user string, credential message.Credential, device string) (message.Holder, error)
 	Position(ctx context.Context, g grant.Grant, h message.Holder) (int64, error)
 	Confirm(key string, h message.Holder, id int64)
 	Renew(key string, h message.Holder, id int64)
@@ -48,7 +48,7 @@ func (d *devices) FindHolders(l *loop, c *conn, joins []Join) {
 			continue
 		}
 
-		switch holder, err := l.g.HolderOf(l.users.Of(c), j.Claim.Pass, j.deviceName()); {
+		switch holder, err := l.g.HolderOf(l.users.Of(c), j.Access.Credential, j.deviceName()); {
 		case err == nil:
 			j.holder = &holder
 		case j.Device != "":
@@ -74,11 +74,11 @@ func (j *Join) recordedDevice() string {
 }
 
 // HolderOf calls Positions.HolderOf. Without Config.Positions, all clients are anonymous.
-func (g *Gateway) HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error) {
+func (g *Gateway) HolderOf(user string, credential message.Credential, device string) (message.Holder, error) {
 	if g.cfg.Positions == nil {
 		return message.Holder{}, message.ErrAnonymous
 	}
-	return g.cfg.Positions.HolderOf(user, pass, device)
+	return g.cfg.Positions.HolderOf(user, credential, device)
 }
 
 // Join is called when c has made the subscription s that the request j asks for.

@@ -67,7 +67,7 @@ func (s Subscription) TemporaryHolder() (message.Holder, bool) {
 // UseDefaultDevice gives the subscription the effect of Join.DefaultDevice and Join.Pongs. It is
 // for a client that gets its user after it has subscribed.
 func (s Subscription) UseDefaultDevice() {
-	holder, err := s.l.g.HolderOf(s.l.users.Of(s.c), message.VerifiedToken{}, message.DefaultDevice)
+	holder, err := s.l.g.HolderOf(s.l.users.Of(s.c), message.Credential{}, message.DefaultDevice)
 	sub := s.findLive()
 	if err != nil || sub == nil {
 		return

@@ -7,7 +7,7 @@
 //	                         └─> net/http, with the socket and the bytes read so far
 //	                               └─> back to a loop for GET /sub and GET /v1/sub/KEY
 //
-//	channel.Post ─> inbox of the loop ─> fan-out pass ─> one write per connection
+//	channel.Post ─> inbox of the loop ─> fan-out credential ─> one write per connection
 //
 // The package guarantees:
 //
@@ -99,7 +99,7 @@
 //	loop            an event loop with its connections
 //	turn            one iteration of a loop
 //	subscriber set  the connections of one loop that subscribe to one key (type subscriberSet)
-//	fan-out pass    the delivery of some messages to a subscriber set (type fanoutPass)
+//	fan-out credential    the delivery of some messages to a subscriber set (type fanoutPass)
 //	batch           the writes that a loop is about to make to several sockets
 //	pool            goroutines for work that may block, such as store reads and token checks
 //	catch-up        reading the messages that a subscriber missed from the store (type catchUp)
@@ -225,7 +225,7 @@
 // # Tokens
 //
 // A subscription ends when its token expires. Checking a valid token returns a
-// message.VerifiedToken, which says when the token must be checked again: after half of its
+// message.Credential, which says when the token must be checked again: after half of its
 // lifetime, and at its end. Package auth defines what counts as a use of a token. Each loop has a
 // timing wheel for the deadlines of its connections. The wheel also keeps the time of each
 // connection's next check, so no timer or list of tokens is needed. Each loop runs at most 16
@@ -233,7 +233,7 @@
 // expired, the client gets the reply -a, or an error as the reply to a blocking Redis command. A
 // Redis subscriber is disconnected without a notice, as Redis itself does, because some client
 // libraries crash on an error that answers no command. A connection with a token uses 24 more
-// bytes, for the rest of the token's hash.
+// bytes, for the rest of its packedCredential.
 //
 // # Memory
 //

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"gopush/internal/gateway/records"
-	"gopush/internal/message"
 )
 
 // The gateway reports to package records when a client subscribes, is refused, or stops
@@ -141,15 +140,6 @@ func (s Session) ReportUser() {
 		r.BeginMultiKey(&info, 0)
 		c.reportFlags |= isShared
 	}
-}
-
-// recordedToken returns the value of records.Record.Token for s. It is 0 if s has no token of its
-// own, for example because a hook has admitted the client.
-func recordedToken(s *subscription) uint32 {
-	if message.ProofOf(s.tag) != message.TokenProof {
-		return 0
-	}
-	return uint32(s.tag >> 32)
 }
 
 // ReportEnd reports the end of all of c's subscriptions to package records, unless it has already

@@ -28,7 +28,7 @@ type gate struct {
 
 func newGate() *gate { return &gate{open: make(chan struct{})} }
 
-func (g *gate) pass() {
+func (g *gate) credential() {
 	if g.calls.Add(1) == concurrentClients {
 		close(g.open)
 	}
@@ -55,12 +55,12 @@ type gatedHub struct {
 }
 
 func (d gatedHub) ResumeShort(context.Context, string, int64, bool) (channel.Page, error) {
-	d.pass()
+	d.credential()
 	return channel.Page{}, channel.ErrNotShort
 }
 
 func (d gatedHub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
-	d.pass()
+	d.credential()
 	return d.Hub.Info(ctx, key)
 }
 
@@ -98,9 +98,9 @@ func TestTokenChecksShareRoundTrips(t *testing.T) {
 	calls := newGate()
 	g := start(t, gateway.EngineAuto, func(c *gateway.Config) {
 		c.Backlogs = c.Keys.(*channel.Hub)
-		c.Access = gateway.VerifyWith(func(string) (message.VerifiedToken, error) {
-			calls.pass()
-			return message.VerifiedToken{}, nil
+		c.Access = gateway.VerifyWith(func(string) (message.Credential, error) {
+			calls.credential()
+			return message.Credential{}, nil
 		})
 	})
 	results := make(chan error, concurrentClients)

@@ -14,7 +14,7 @@ import (
 // Join is a subscription that is being made. subscribe.go has the steps.
 type Join struct {
 	JoinRequest  // what the client asks for; set by the protocol
-	JoinGrant    // what the client has shown; set by package clients
+	JoinAccess   // what the client has shown; set by package clients
 	joinProgress // which steps are done; private to the gateway
 	JoinResult   // the outcome, for Protocol.Joined
 }
@@ -67,15 +67,15 @@ type JoinRequest struct {
 	Pongs         bool // the client's pongs move the position of its device; see Pinging
 }
 
-// JoinGrant says how a subscription gets its grant. With the zero value, the gateway checks
-// JoinRequest.Token, and lets Config.Access complete the claim.
-type JoinGrant struct {
-	// Claim describes the client. If it has no key, the gateway replaces it by the claim of an
-	// anonymous client. The gateway adds the result of the token check, and passes the claim to
+// JoinAccess says how a subscription gets its grant. With the zero value, the gateway checks
+// JoinRequest.Token, and lets Config.Access complete the request.
+type JoinAccess struct {
+	// Access describes the client. If it has no key, the gateway replaces it by the request of an
+	// anonymous client. The gateway adds the result of the token check, and passes the request to
 	// Config.Access before each read of the store and in the turn in which it subscribes.
-	Claim grant.Claim
+	Access grant.Request
 	// Secret means that the token is required even if subscribers normally need none. Without it,
-	// only the tokens of claims with the rules grant.PerKey are verified.
+	// only the tokens of requests with the rules grant.PerKey are verified.
 	Secret bool
 	// Ask replaces the token check. It runs on a goroutine of its own, may wait for the
 	// application's backend, and puts the answer into the Join. An error that wraps
@@ -87,10 +87,10 @@ type JoinGrant struct {
 }
 
 // Admit replaces the token check and the review by a grant that the client already has for the key.
-func (j *JoinGrant) Admit(g grant.Grant) { j.Claim, j.isAdmitted = g.Claim(), true }
+func (j *JoinAccess) Admit(g grant.Grant) { j.Access, j.isAdmitted = g.Request(), true }
 
 // IsAdmitted reports whether Admit has been called.
-func (j *JoinGrant) IsAdmitted() bool { return j.isAdmitted }
+func (j *JoinAccess) IsAdmitted() bool { return j.isAdmitted }
 
 // joinProgress records the steps that have waited, in their order, so that they are not repeated.
 type joinProgress struct {

@@ -248,7 +248,7 @@ func (l *loop) remove(c *conn) {
 	l.wheel.remove(&l.conns, c)
 	l.memory.Remove(c)
 	l.peers.RemoveOrigin(l, c)
-	l.tokens.RemoveFirstHash(c)
+	l.tokens.ForgetFirst(c)
 	l.users.Remove(l, c)
 	index := c.index
 	*c = conn{}

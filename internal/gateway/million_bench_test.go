@@ -58,7 +58,7 @@ func TestIdleConnectionHeapSize(t *testing.T) {
 	done := make(chan bool)
 	s.loop.do(func(l *loop) {
 		l.eachConn(func(c *conn) {
-			l.tokens.KeepPass(l, c, &c.first, message.VerifiedToken{Hash: [32]byte{1}, RecheckIn: time.Hour})
+			l.tokens.Keep(l, c, &c.first, message.Credential{Kind: message.RegisteredToken, Hash: [32]byte{0: 1, 31: 1}, RecheckIn: time.Hour})
 		})
 		close(done)
 	})

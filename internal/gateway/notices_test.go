@@ -56,7 +56,7 @@ func (f *roomLoop) Occupied(_ string, yes bool) {
 
 // admitted returns j with a grant, so that it may ask for notices in a key without a namespace.
 func admitted(j Join) Join {
-	j.Admit(grant.New(nil, grant.Claim{Key: j.Key}))
+	j.Admit(grant.New(nil, grant.Request{Key: j.Key}))
 	return j
 }
 

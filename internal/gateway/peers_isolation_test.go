@@ -52,12 +52,12 @@ func TestSlowChecksOfOneAddressDelayNoOther(t *testing.T) {
 		end := make(chan struct{})
 		g := start(t, engine, func(cfg *gateway.Config) {
 			cfg.Limits.MaxJoining, cfg.Limits.JoiningWait, cfg.Limits.FirstPacketTimeout = limit, time.Hour, time.Hour
-			cfg.Access = gateway.VerifyWith(func(token string) (message.VerifiedToken, error) {
+			cfg.Access = gateway.VerifyWith(func(token string) (message.Credential, error) {
 				if token == "slow" {
 					checking.Add(1)
 					<-end
 				}
-				return message.VerifiedToken{Hash: [32]byte{1}}, nil
+				return message.Credential{Kind: message.KeyJWT, Hash: [32]byte{1}}, nil
 			})
 		})
 		t.Cleanup(func() { close(end) })

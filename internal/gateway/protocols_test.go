@@ -108,18 +108,18 @@ func (l *loop) subscribeTo(c *conn, key string, after int64) {
 var NewAccess func(*auth.Tokens) Access
 
 // VerifyWith returns an Access that requires tokens, and lets the given function verify them.
-func VerifyWith(verify func(token string) (message.VerifiedToken, error)) Access {
+func VerifyWith(verify func(token string) (message.Credential, error)) Access {
 	return verifyingAccess{NewAccess(nil), verify}
 }
 
 type verifyingAccess struct {
 	Access
-	verify func(token string) (message.VerifiedToken, error)
+	verify func(token string) (message.Credential, error)
 }
 
 func (verifyingAccess) WantsToken(*Join) bool { return true }
 
-func (a verifyingAccess) Verify(_ context.Context, j *Join) (message.VerifiedToken, error) {
+func (a verifyingAccess) Verify(_ context.Context, j *Join) (message.Credential, error) {
 	return a.verify(j.Token)
 }
 
@@ -129,9 +129,9 @@ type failingAccess struct {
 	err *error
 }
 
-func (a failingAccess) Extend(ctx context.Context, key string, pass message.VerifiedToken, idle time.Duration) (message.VerifiedToken, error) {
+func (a failingAccess) Extend(ctx context.Context, key string, credential message.Credential, idle time.Duration) (message.Credential, error) {
 	if *a.err != nil {
-		return message.VerifiedToken{}, *a.err
+		return message.Credential{}, *a.err
 	}
-	return a.Access.Extend(ctx, key, pass, idle)
+	return a.Access.Extend(ctx, key, credential, idle)
 }

@@ -179,7 +179,7 @@ func (s Session) Unsubscribe(name string, way Way) bool {
 // the subscription expires. The grant must have been issued in this turn of the event loop.
 func (s Session) Admit(g grant.Grant) {
 	if sub := s.Subscription(g.Key()).find(); sub != nil {
-		s.l.tokens.KeepPass(s.l, s.c, sub, g.Pass())
+		s.l.tokens.Keep(s.l, s.c, sub, g.Credential())
 	}
 }
 
@@ -302,12 +302,13 @@ func (s Subscription) Ref() uint16 {
 	return 0
 }
 
-// Pass returns what the subscription has kept of its credential, which does not include the user.
-func (s Subscription) Pass() message.VerifiedToken {
+// Credential returns what the subscription has kept of its credential, which does not include the
+// user.
+func (s Subscription) Credential() message.Credential {
 	if sub := s.find(); sub != nil {
-		return s.l.tokens.PassOf(s.c, sub)
+		return s.l.tokens.CredentialOf(s.l, s.c, sub)
 	}
-	return message.VerifiedToken{}
+	return message.Credential{}
 }
 
 // End ends the subscription, and notifies the client through Protocol.Ended. It is for the callback

@@ -53,13 +53,13 @@ func trySubscribe(addr string, web bool) (answer string, err error) {
 func checkSlowly(cfg *gateway.Config, worst *atomic.Int64) {
 	var checking atomic.Int64
 	cfg.Limits.FirstPacketTimeout = timeout // Avoid timeouts on a slow machine.
-	cfg.Access = gateway.VerifyWith(func(string) (message.VerifiedToken, error) {
+	cfg.Access = gateway.VerifyWith(func(string) (message.Credential, error) {
 		now := checking.Add(1)
 		for was := worst.Load(); now > was && !worst.CompareAndSwap(was, now); was = worst.Load() {
 		}
 		time.Sleep(20 * time.Millisecond)
 		checking.Add(-1)
-		return message.VerifiedToken{Hash: [32]byte{1}}, nil
+		return message.Credential{Kind: message.KeyJWT, Hash: [32]byte{1}}, nil
 	})
 }
 

@@ -24,7 +24,7 @@ func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol
 	for i := range joins {
 		joins[i].Request = r
 	}
-	ln.g.checker.BeginClaims(joins)
+	ln.g.checker.BeginRequests(joins)
 	err := ln.takeOver(w, r, func(from fair.Address) error {
 		checked, err := ln.g.checkAll(r.Context(), from, joins)
 		if checked != nil {
@@ -141,7 +141,7 @@ func (s earlyRingStep) isNeeded(ck *checker, j *Join) bool {
 	if !s.ringStep.isNeeded(ck, j) {
 		return false
 	}
-	_, err := ck.cfg.Access.Grant(j.Claim)
+	_, err := ck.cfg.Access.Grant(j.Access)
 	return err == nil
 }
 

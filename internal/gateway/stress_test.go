@@ -53,9 +53,9 @@ func startStress(t *testing.T, row engineRow) *stressGateway {
 	limits.MaxPerAddress, limits.MaxHandshakesPerAddress = 12, 500
 	limits.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	limits.MaxJoining, limits.JoiningWait = 3, 20*time.Millisecond
-	verify := func(string) (message.VerifiedToken, error) {
+	verify := func(string) (message.Credential, error) {
 		time.Sleep(rand.N(2 * time.Millisecond))
-		return message.VerifiedToken{Hash: [32]byte{1 + rand.N(byte(5))}}, nil
+		return message.Credential{Kind: message.RegisteredToken, Hash: [32]byte{1 + rand.N(byte(5)), 31: 1}}, nil
 	}
 	g, err := New(Config{
 		Keys: hub, Loops: 2, Engine: row.engine, StoreTimeout: time.Minute, Limits: limits,

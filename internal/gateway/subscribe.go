@@ -46,8 +46,8 @@ func (ss *subscriptions) Subscribe(l *loop, c *conn, joins []Join) {
 // its result in the Join, and Advance then runs again from the top. Access is thus decided anew
 // after every wait, and for the last time in the turn in which the client subscribes.
 func (ss *subscriptions) Advance(l *loop, c *conn, joins []Join) {
-	// 1. Verify the token. The result goes into the claim, which describes the client.
-	l.g.checker.BeginClaims(joins)
+	// 1. Verify the token. The result goes into Join.Access, which describes the client.
+	l.g.checker.BeginRequests(joins)
 	if ss.startInPool(l, c, joins, tokenStep{}) {
 		return
 	}
@@ -55,7 +55,7 @@ func (ss *subscriptions) Advance(l *loop, c *conn, joins []Join) {
 	// 2. Apply the access rules.
 	l.g.cfg.Access.Review(Session{l, c}, joins)
 
-	// 3. Ask the backend's hooks if the rules say so. The claim is then complete, and needs a grant.
+	// 3. Ask the backend's hooks if the rules say so. Join.Access is then complete, and needs a grant.
 	if ss.startHooks(l, c, joins) {
 		return
 	}
@@ -135,7 +135,7 @@ func (ss *subscriptions) startInPool(l *loop, c *conn, joins []Join, step poolSt
 	return true
 }
 
-// tokenStep verifies the token, and puts the result into the claim.
+// tokenStep verifies the token, and puts the result into Join.Access.
 type tokenStep struct{}
 
 func (tokenStep) isNeeded(ck *checker, j *Join) bool {
@@ -145,14 +145,14 @@ func (tokenStep) isNeeded(ck *checker, j *Join) bool {
 	case j.verifications == 0:
 		return ck.cfg.Access.WantsToken(j)
 	}
-	// A revocation cannot find a client that has not subscribed yet. The claim gets no grant then,
+	// A revocation cannot find a client that has not subscribed yet. The request gets no grant then,
 	// but only a second verification shows whether the client needs a new token or may try again.
-	return j.verifications == 1 && ck.cfg.Access.MayBeRevoked(j.Claim)
+	return j.verifications == 1 && ck.cfg.Access.MayBeRevoked(j.Access)
 }
 
 func (tokenStep) run(ctx context.Context, ck *checker, from fair.Address, j *Join) {
 	j.verifications++
-	j.Claim.Pass, j.Err = ck.cfg.Access.Verify(ctx, j)
+	j.Access.Credential, j.Err = ck.cfg.Access.Verify(ctx, j)
 	switch {
 	case isRefusal(j.Err):
 		j.Why = refusalReason(j.Err)
@@ -209,10 +209,10 @@ func (ss *subscriptions) grantAll(l *loop, c *conn, joins []Join) {
 	for i := range joins {
 		switch j := &joins[i]; {
 		case j.Why != 0:
-		case j.Claim.Key != j.Key, j.Claim.Rules == grant.Backend && c.kind() == Public && !j.Watch:
+		case j.Access.Key != j.Key, j.Access.Rules == grant.Backend && c.kind() == Public && !j.Watch:
 			j.Refuse(message.ErrToken)
 		default:
-			j.Claim.User = cmp.Or(j.Claim.User, l.users.Of(c))
+			j.Access.User = cmp.Or(j.Access.User, l.users.Of(c))
 			l.g.checker.Grant(j)
 		}
 	}
@@ -307,7 +307,7 @@ func (ss *subscriptions) joinAll(l *loop, c *conn, joins []Join) {
 func (ss *subscriptions) identify(l *loop, c *conn, joins []Join) {
 	for i := range joins {
 		j, s := &joins[i], Session{l, c}
-		bearer := j.Claim.Pass.Bearer
+		bearer := j.Access.Credential.Bearer
 		if j.Why != 0 || bearer == nil {
 			continue
 		}
@@ -330,7 +330,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	s := ss.ByName(c, name)
 	j.Again = s != nil && s.kinds&way != 0
 	if j.Again {
-		l.tokens.KeepPass(l, c, s, j.Claim.Pass)
+		l.tokens.Keep(l, c, s, j.Access.Credential)
 		ss.observe(l, c, s, j)
 		return
 	}
@@ -352,7 +352,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 		s.kinds |= relayed
 	}
 
-	l.tokens.KeepPass(l, c, s, j.Claim.Pass)
+	l.tokens.Keep(l, c, s, j.Access.Credential)
 	ss.observe(l, c, s, j)
 	l.rosters.Join(l, c, s, j)
 
@@ -406,28 +406,28 @@ type checker struct {
 	failures pace.Throttle // limits the log lines about failed checks, which clients can cause
 }
 
-// BeginClaims starts the claims of the requested subscriptions that have none yet.
-func (ck *checker) BeginClaims(joins []Join) {
+// BeginRequests sets Join.Access for the requested subscriptions that have none yet.
+func (ck *checker) BeginRequests(joins []Join) {
 	for i := range joins {
-		if j := &joins[i]; j.Claim.Key == "" && !j.isAdmitted {
-			j.Claim = grant.Claim{Key: j.Key, Need: grant.Subscribe, Since: ck.cfg.Access.Stamp()}
+		if j := &joins[i]; j.Access.Key == "" && !j.isAdmitted {
+			j.Access = grant.NewRequest(message.Credential{}, j.Key, grant.Subscribe, ck.cfg.Access.Stamp())
 		}
 	}
 }
 
 // Grant returns the grant for j, or refuses j. It does not block.
 func (ck *checker) Grant(j *Join) (g grant.Grant, ok bool) {
-	claim := j.Claim
-	claim.Need |= grant.Subscribe
+	request := j.Access
+	request.Need |= grant.Subscribe
 	if j.Resume || j.Device != "" {
-		claim.Need |= grant.Resume
+		request.Need |= grant.Resume
 	}
-	g, err := ck.cfg.Access.Grant(claim)
+	g, err := ck.cfg.Access.Grant(request)
 	if err != nil {
 		j.Refuse(err)
 		return g, false
 	}
-	j.Claim.Pass = g.Pass()
+	j.Access.Credential = g.Credential()
 	return g, true
 }
 

@@ -46,7 +46,7 @@ type subscription struct {
 	// seen is the message ID up to which all messages have been queued or are not meant for this
 	// client. It is unused for patterns.
 	seen     int64
-	tag      uint64 // first 8 bytes of the token's hash; 0 without a token
+	tag      uint64 // see packedCredential; 0 without a credential
 	ref      uint32 // index of the subscriber set; 0 if the subscription is unused
 	keyIndex uint16 // Join.Ref, or the key's index in Wait.Keys if a blocking read waits on the key
 	kinds    kindSet
@@ -89,9 +89,8 @@ type subscriptionName struct {
 // extraSubscriptions holds all subscriptions of a connection except the first.
 type extraSubscriptions struct {
 	list []subscription // never empty
-	// hashRests holds the token hash of each entry of the list, without the first 8 bytes, which
-	// are in subscription.tag. It is nil if no token expires.
-	hashRests [][hashRestSize]byte
+	// rests holds the packedCredential.rest of each entry of the list. It is nil if no token expires.
+	rests []credentialRest
 	// index maps each key or pattern to its position in the list. It is nil unless the list is
 	// longer than maxLinearSearch.
 	index     map[subscriptionName]int
@@ -200,8 +199,8 @@ func (ss *subscriptions) insert(c *conn, s subscription) *subscription {
 		c.aux.subscriptions = all
 	}
 	all.list = append(all.list, s)
-	if all.hashRests != nil {
-		all.hashRests = append(all.hashRests, [hashRestSize]byte{})
+	if all.rests != nil {
+		all.rests = append(all.rests, credentialRest{})
 	}
 	all.nameBytes += len(ss.NameOf(s.ref).name)
 
@@ -221,7 +220,7 @@ func (ss *subscriptions) insert(c *conn, s subscription) *subscription {
 // the list moves to the position of s.
 func (ss *subscriptions) delete(l *loop, c *conn, s *subscription) {
 	if s == &c.first {
-		l.tokens.RemoveFirstHash(c)
+		l.tokens.ForgetFirst(c)
 		c.first = subscription{}
 		return
 	}
@@ -233,9 +232,9 @@ func (ss *subscriptions) delete(l *loop, c *conn, s *subscription) {
 		all.index[ss.NameOf(last.ref)] = all.index[name]
 		delete(all.index, name)
 	}
-	if n := len(all.hashRests) - 1; n >= 0 {
-		all.hashRests[indexOf(all.list, s)] = all.hashRests[n]
-		all.hashRests = all.hashRests[:n]
+	if n := len(all.rests) - 1; n >= 0 {
+		all.rests[indexOf(all.list, s)] = all.rests[n]
+		all.rests = all.rests[:n]
 	}
 
 	*s = *last

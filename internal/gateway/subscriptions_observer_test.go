@@ -86,7 +86,7 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 		ref := l.subs.ByName(c, subscriptionName{name: "k"}).ref
 		return l.subs.Set(ref).channel, ref
 	}
-	pass := message.VerifiedToken{Hash: [32]byte{0: 1, 31: 1}, RecheckIn: time.Hour}
+	credential := message.Credential{Kind: message.RegisteredToken, Hash: [32]byte{0: 1, 31: 1}, RecheckIn: time.Hour}
 	return map[string]func(f *observedClient, l *loop, c *conn){
 		"unsubscribe":      func(f *observedClient, _ *loop, _ *conn) { f.session.Unsubscribe("k", Live) },
 		"unsubscribe all":  func(f *observedClient, _ *loop, _ *conn) { f.session.UnsubscribeAll() },
@@ -116,18 +116,18 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 			l.Kick(ch, ref, nil, make(chan int, 1))
 		},
 		"kick by token": func(f *observedClient, l *loop, c *conn) {
-			f.session.Admit(grant.New(nil, grant.Claim{Key: "k", Pass: pass}))
+			f.session.Admit(grant.New(nil, grant.Request{Key: "k", Credential: credential}))
 			ch, ref := set(l, c)
-			l.Kick(ch, ref, []uint64{pass.Tag()}, make(chan int, 1))
+			l.Kick(ch, ref, []uint64{credential.Tag()}, make(chan int, 1))
 		},
 		"token expiry": func(f *observedClient, l *loop, c *conn) {
-			f.session.Admit(grant.New(nil, grant.Claim{Key: "k", Pass: pass}))
+			f.session.Admit(grant.New(nil, grant.Request{Key: "k", Credential: credential}))
 			l.g.cfg.Access = failingAccess{l.g.cfg.Access, new(message.ErrToken)}
 			l.tokens.QueueCheck(l, c)
 		},
 		"token revocation": func(f *observedClient, l *loop, c *conn) {
-			f.session.Admit(grant.New(nil, grant.Claim{Key: "k", Pass: pass}))
-			l.tokens.endRevoked(l, c, func(uint64) bool { return true })
+			f.session.Admit(grant.New(nil, grant.Request{Key: "k", Credential: credential}))
+			l.tokens.endWithdrawn(l, c, func(message.Signer) bool { return true })
 		},
 		"lost messages": func(_ *observedClient, l *loop, c *conn) { l.DisconnectForGap(set(l, c)) },
 		"key moved": func(_ *observedClient, l *loop, c *conn) {
@@ -193,7 +193,7 @@ func TestObserverIgnoresPatternsWatchersAndRefusedSubscriptions(t *testing.T) {
 	f := newObservedClient(t)
 	f.join(Join{JoinRequest: JoinRequest{Key: "k*", Way: Pattern, Info: "ann"}})
 	f.join(admitted(Join{JoinRequest: JoinRequest{Key: "watched", Watch: true, Notices: true}}))
-	f.join(Join{JoinRequest: JoinRequest{Key: "k", Token: "wrong", Info: "ann"}, JoinGrant: JoinGrant{Secret: true}})
+	f.join(Join{JoinRequest: JoinRequest{Key: "k", Token: "wrong", Info: "ann"}, JoinAccess: JoinAccess{Secret: true}})
 	f.run(f.closeAll)
 	f.wantEvents()
 }

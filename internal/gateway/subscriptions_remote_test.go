@@ -150,7 +150,7 @@ type countingAccess struct {
 	verified atomic.Int64
 }
 
-func (a *countingAccess) Verify(ctx context.Context, j *gateway.Join) (message.VerifiedToken, error) {
+func (a *countingAccess) Verify(ctx context.Context, j *gateway.Join) (message.Credential, error) {
 	a.verified.Add(1)
 	return a.Guard.Verify(ctx, j)
 }
@@ -168,9 +168,9 @@ func startRemoteWithTokens(t *testing.T) (*server, *remoteHub, *countingAccess) 
 	return g, f, access
 }
 
-func signJWT(claims string) string {
+func signJWT(requests string) string {
 	encode := base64.RawURLEncoding.EncodeToString
-	text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode([]byte(claims))
+	text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode([]byte(requests))
 	mac := hmac.New(sha256.New, []byte(jwtSecret))
 	mac.Write([]byte(text))
 	return text + "." + encode(mac.Sum(nil))
@@ -233,11 +233,11 @@ func TestOnlyAffectedTokensAreVerifiedAgain(t *testing.T) {
 
 func TestWithdrawnSigningKeyNamesNoUserOfAnOpenKey(t *testing.T) {
 	t.Parallel()
-	for _, claims := range []string{`{"sub":"ann"}`, `{"sub":"ann","channel":"k"}`} {
+	for _, requests := range []string{`{"sub":"ann"}`, `{"sub":"ann","channel":"k"}`} {
 		for _, isWithdrawn := range []bool{false, true} {
 			guard := newGuard(nil)
 			g, f := startRemote(t, gateway.EngineAuto, func(cfg *gateway.Config) { cfg.Access = guard })
-			c := send(t, g.addr, encodeCommand("sub", "k", "60", signJWT(claims)))
+			c := send(t, g.addr, encodeCommand("sub", "k", "60", signJWT(requests)))
 			<-f.asked
 			if isWithdrawn {
 				if err := guard.JWT.Replace(t.Context(), auth.JWTConfig{}); err != nil {
@@ -247,7 +247,7 @@ func TestWithdrawnSigningKeyNamesNoUserOfAnOpenKey(t *testing.T) {
 			f.answer <- nil
 			wantText(t, c, "+h\r\n")
 			if got := g.HasUser("ann"); got == isWithdrawn {
-				t.Errorf("%s, withdrawn: %v: HasUser = %v", claims, isWithdrawn, got)
+				t.Errorf("%s, withdrawn: %v: HasUser = %v", requests, isWithdrawn, got)
 			}
 		}
 	}

@@ -235,7 +235,7 @@ func TestTokenHashesAreFreedOnClose(t *testing.T) {
 		f.closeNow(c.conn, PeerClosed)
 	}
 	f.mu.Unlock()
-	for i, chunk := range f.loop.tokens.hashes.chunks {
+	for i, chunk := range f.loop.tokens.rests.chunks {
 		if chunk != nil {
 			t.Errorf("chunk %d is left", i)
 		}

@@ -102,7 +102,7 @@ func (n *Node) recheckConnections(ctx context.Context) {
 		if ended := n.clients.Recheck(ctx); ended > 0 {
 			n.log.Info("ended subscriptions because the namespaces no longer allow them", "subscriptions", ended)
 		}
-		if ended := n.gateway.EndRevoked(ctx, n.access.jwt.verifier.IsWithdrawn); ended > 0 {
+		if ended := n.gateway.EndWithdrawn(ctx, n.access.jwt.verifier.IsWithdrawn); ended > 0 {
 			n.log.Info("ended subscriptions because their JWT is no longer accepted", "subscriptions", ended)
 		}
 	}

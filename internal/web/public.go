@@ -126,7 +126,7 @@ func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyD
 	if h == nil || err != nil {
 		return nil, err // Without messages, the response has no data field.
 	}
-	if user := g.Pass().User(); user != "" && l.cfg.OnHistoryRead != nil {
+	if user := g.Credential().User(); user != "" && l.cfg.OnHistoryRead != nil {
 		l.cfg.OnHistoryRead(r, user, key, h.firstID, h.lastID)
 	}
 	return h, nil

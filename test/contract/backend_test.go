@@ -148,6 +148,7 @@ type flaw struct {
 	lifetime    time.Duration // for how long a registered token may be unused
 	user        string        // the default is a new user
 	otherKey    bool          // the credential is for another key
+	listsKey    bool          // the connection token or the connect hook lists the key, on any path
 }
 
 // credential returns a credential of the given kind for a new user.
@@ -160,7 +161,7 @@ func (r *room) credential(kind contract.CredentialKind, f flaw) contract.Credent
 	r.users = append(r.users, cred.User)
 	secret := cmp.Or(f.secret, testkit.JWTSecret)
 	user, answer := jwt.MapClaims{"sub": cred.User}, hookAnswer{}
-	if c.path.IsServerSide {
+	if c.path.IsServerSide || f.listsKey {
 		user["channels"], answer.channels = []string{key}, []string{key}
 	}
 	if !f.expires.IsZero() {

@@ -35,6 +35,7 @@ func promises() []promise {
 			scenarios: []scenario{
 				{name: "stranger", run: tryWithoutRights},
 				{name: "markers", kinds: contract.UserJWT, applies: usesKey, run: tryReservedKeys},
+				{name: "listed", kinds: contract.UserJWT, applies: asksForListedKey, run: useListedKey},
 			},
 		},
 		{

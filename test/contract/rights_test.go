@@ -79,6 +79,46 @@ func tryReservedKeys(c *cell) {
 	}
 }
 
+// asksForListedKey reports whether a client of p, which could also send a token for the key, makes
+// its own request for a listed key. A Centrifuge client is subscribed to such a key already.
+func asksForListedKey(p *contract.Path) bool {
+	return p.Accepts&contract.KeyJWT != 0 && (p.Protocol != contract.Centrifuge || p.Kind == contract.Read)
+}
+
+// onlyReads reports whether p needs no other rights than subscribe and history.
+func onlyReads(p *contract.Path) bool {
+	return p.Right == "" || p.Right == "subscribe" || p.Right == "history"
+}
+
+// useListedKey checks that a key in the claim "channels" can be read wherever a token for that key
+// can, and that the claim gives no other right.
+func useListedKey(c *cell) {
+	expectRefusal := func(name, namespace string, f flaw) {
+		c.check(name, func() string {
+			r := c.newRoom(namespace).fill()
+			client := r.client(r.credential(contract.UserJWT, f))
+			return r.findAccess(client, client.Ask())
+		})
+	}
+	if !onlyReads(c.path) {
+		expectRefusal("other-right", "token:", flaw{listsKey: true})
+		return
+	}
+
+	namespaces := []string{"token:"}
+	if c.path.Kind == contract.Subscription || c.path.Kind == contract.Read {
+		namespaces = append(namespaces, "no-namespace:")
+	}
+	for _, namespace := range namespaces {
+		r := c.newRoom(namespace).fill()
+		r.admit(r.client(r.credential(contract.UserJWT, flaw{listsKey: true})))
+		expectRefusal("other-key", namespace, flaw{listsKey: true, otherKey: true})
+	}
+	if c.path.Right == "history" {
+		expectRefusal("closed-history", "no-history:", flaw{listsKey: true})
+	}
+}
+
 // findAccess returns a fault if the node has accepted the request of a client without access.
 func (r *room) findAccess(client *contract.Client, isAccepted bool) string {
 	switch p := r.c.path; {

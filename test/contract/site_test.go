@@ -30,6 +30,8 @@ type settings struct {
 	lines        string // further lines of the configuration file
 	store        storeKind
 	storeTimeout string // the default is two minutes
+	binary       string // the default is the current gopush
+	auth         string // the setting of that name; the default is "token"
 	hasWebhook   bool   // the Pusher app has a webhook
 	hasEvents    bool   // the backend gets events, and the pongs of Pusher users acknowledge
 	hasOutbox    bool
@@ -142,7 +144,7 @@ func (w *site) startNode(t *testing.T, dir string) {
 		apps := strings.Replace(w.phones.Apps(), `"receipt_delay":"1s"`, `"receipt_delay":"1h"`, 1)
 		flags = append(flags, "--phone-app", apps)
 	}
-	program := []string{testkit.BinaryPath()}
+	program := []string{cmp.Or(w.settings.binary, testkit.BinaryPath())}
 	if w.settings.hasDefaultGC {
 		program = testkit.PeakProgram()
 	}
@@ -153,7 +155,7 @@ func (w *site) startNode(t *testing.T, dir string) {
 func (w *site) configuration() []byte {
 	s := w.settings
 	var b strings.Builder
-	fmt.Fprintf(&b, `auth = "token"
+	fmt.Fprintf(&b, `auth = %[6]q
 loops = 1
 store_timeout = %[5]q
 first_packet_timeout = "2m"
@@ -167,7 +169,7 @@ hooks.publish = "%[2]s/publish"
 hooks.rpc = "%[2]s/rpc"
 events = %[3]t
 %s
-`, testkit.JWTSecret, w.hooks.url, s.hasEvents, s.lines, cmp.Or(s.storeTimeout, "2m"))
+`, testkit.JWTSecret, w.hooks.url, s.hasEvents, s.lines, cmp.Or(s.storeTimeout, "2m"), cmp.Or(s.auth, "token"))
 	if s.hasOutbox {
 		fmt.Fprintf(&b, "postgres.outbox = true\npostgres.url = %q\npostgres.schema = %q\n", w.outbox.db.URL(), w.outbox.db.Schema)
 	}
@@ -198,6 +200,8 @@ events = %[3]t
 	if s.hasEvents {
 		fmt.Fprintf(&b, "[[namespace]]\nprefix = %q\nwake_after = \"30m\"\n", contract.PusherPrefix)
 	}
+
+	b.WriteString("[[namespace]]\nprefix = \"only-presence:\"\npresence = \"users\"\n")
 
 	// Each line has a prefix, and who has the rights subscribe, history, presence and publish.
 	for line := range strings.Lines(`token: token token token token

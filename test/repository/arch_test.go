@@ -131,9 +131,13 @@ var onlyNamedBy = map[string]string{
 	".Decide .DecideAnyProtocol":       "access/authority access/auth",
 	".Affect":                          "access/authority message/grant",
 	// These places hold credentials, so they describe clients.
-	"grant.Claim grant.Backend grant.Signed auth.AssumedPass gateway.JoinGrant .JoinGrant .Claim.IsListed": `access/authority
+	"grant.Request grant.NewRequest grant.Backend grant.Signed gateway.JoinAccess .JoinAccess .Access.IsServerSide": `access/authority
 		message/grant clients gateway feature/notify/devices/credential.go feature/notify/audience/access.go
 		protocol/redis/command/guard.go protocol/redis/command/keyring.go`,
+	// These places verify credentials, or restore those that they have stored.
+	"message.ConnectionToken message.HookAnswer message.BareHookAnswer message.KeyJWT message.RegisteredToken": `access/auth
+		access/authority clients gateway/tokens_packed.go feature/notify/devices/credential.go
+		feature/notify/audience/access.go protocol/redis/command/connection_commands.go`,
 	// These places also serve admin listeners.
 	"grant.ForBackend grant.OnBehalfOf": `access/authority feature/presence/route.go feature/inbox/notices_late.go
 		feature/inbox/routes_receipts.go feature/inbox/routes_counts.go feature/positions/dismissals.go feature/positions/lasting.go
@@ -143,6 +147,9 @@ var onlyNamedBy = map[string]string{
 func TestOnlyTheAuthorityGrantsAccess(t *testing.T) {
 	t.Parallel()
 	inspectProduct(t, func(file string, node ast.Node) bool {
+		if literal, ok := node.(*ast.CompositeLit); ok && isOneOf(literal.Type, "grant.Request") {
+			t.Errorf("%s builds a grant.Request itself; call grant.NewRequest instead", file)
+		}
 		if _, ok := node.(*ast.SelectorExpr); !ok {
 			return true
 		}
@@ -259,6 +266,9 @@ func TestNoInit(t *testing.T) {
 func TestNoMutablePackageVariables(t *testing.T) {
 	t.Parallel()
 	for _, p := range packages(t) {
+		if p.path == "test/mutation/mutant" {
+			continue // The conditions into which it is compiled cannot pass it an owner.
+		}
 		for _, name := range variables(p) {
 			t.Errorf("%s: the package variable %s is state; give it an owner", p.path, name)
 		}

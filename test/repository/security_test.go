@@ -64,7 +64,9 @@ func unsafeComparison(n ast.Node) string {
 }
 
 // notCredentials lists the errors and constants whose names only look like those of credentials.
-var notCredentials = []string{"message.ErrToken", "namespace.Token", "auth.NeedsToken"}
+var notCredentials = []string{
+	"message.ErrToken", "namespace.Token", "auth.NeedsToken", "message.ConnectionToken", "ConnectionToken", "RegisteredToken",
+}
 
 func isCredential(e ast.Expr) bool {
 	name := dottedName(e)

@@ -12,20 +12,20 @@ import (
 // connection simulates a client connection whose event loop checks its token again from time to
 // time.
 type connection struct {
-	t      *testing.T
-	tokens *auth.Tokens
-	clock  *fakeClock
-	pass   message.VerifiedToken
-	used   time.Time // when the client last sent something
+	t          *testing.T
+	tokens     *auth.Tokens
+	clock      *fakeClock
+	credential message.Credential
+	used       time.Time // when the client last sent something
 }
 
 func connect(t *testing.T, tokens *auth.Tokens, c *fakeClock, token string) *connection {
 	t.Helper()
-	pass, err := tokens.Admit(t.Context(), "k", token)
+	credential, err := tokens.Admit(t.Context(), "k", token)
 	if err != nil {
 		t.Fatalf("Admit: %v", err)
 	}
-	return &connection{t, tokens, c, pass, c.Now()}
+	return &connection{t, tokens, c, credential, c.Now()}
 }
 
 // runUntilClosed returns how long the connection lasts if its client sends heartbeats. The
@@ -34,20 +34,20 @@ func (c *connection) runUntilClosed(pause time.Duration, times int) time.Duratio
 	c.t.Helper()
 	start, next := c.clock.Now(), c.clock.Now().Add(pause)
 	for checks := 0; checks < 1000; checks++ {
-		at := c.clock.Now().Add(c.pass.RecheckIn)
+		at := c.clock.Now().Add(c.credential.RecheckIn)
 		for times > 0 && next.Before(at) {
 			c.used, next = next, next.Add(pause)
 			times--
 		}
 		c.clock.advance(at.Sub(c.clock.Now()))
-		pass, err := c.tokens.Extend(c.t.Context(), "k", c.pass, at.Sub(c.used))
+		credential, err := c.tokens.Extend(c.t.Context(), "k", c.credential, at.Sub(c.used))
 		if errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey) {
 			return at.Sub(start)
 		}
 		if err != nil {
 			c.t.Fatalf("Extend: %v", err)
 		}
-		c.pass = pass
+		c.credential = credential
 	}
 	c.t.Fatal("the connection does not end")
 	return 0
@@ -90,12 +90,12 @@ func TestTokenInUseStaysValidAtOtherNodes(t *testing.T) {
 	register(t, b, "k", "a", time.Hour)
 	conn := connect(t, a, c, "a")
 	for range 10 {
-		c.advance(conn.pass.RecheckIn)
-		pass, err := a.Extend(t.Context(), "k", conn.pass, time.Minute)
+		c.advance(conn.credential.RecheckIn)
+		credential, err := a.Extend(t.Context(), "k", conn.credential, time.Minute)
 		if err != nil {
 			t.Fatalf("Extend: %v", err)
 		}
-		conn.pass = pass
+		conn.credential = credential
 	}
 	wantCheck(t, b, "k", "a", nil)
 }
@@ -131,7 +131,7 @@ func TestDelayedCheckDoesNotUndoRenewal(t *testing.T) {
 		s.afterRead = nil
 		wantCheck(t, tokens, "k", "a", nil)
 	}
-	if _, err := tokens.Extend(t.Context(), "k", conn.pass, 50*time.Minute); err != nil {
+	if _, err := tokens.Extend(t.Context(), "k", conn.credential, 50*time.Minute); err != nil {
 		t.Fatalf("Extend: %v", err)
 	}
 	c.advance(30 * time.Minute)
@@ -145,7 +145,7 @@ func TestExtendDistinguishesStoreErrorFromBadToken(t *testing.T) {
 	conn := connect(t, tokens, c, "a")
 	c.advance(2 * time.Hour)
 	s.readErr = message.ErrUnavailable
-	if _, err := tokens.Extend(t.Context(), "k", conn.pass, 2*time.Hour); !errors.Is(err, message.ErrUnavailable) || errors.Is(err, message.ErrToken) {
+	if _, err := tokens.Extend(t.Context(), "k", conn.credential, 2*time.Hour); !errors.Is(err, message.ErrUnavailable) || errors.Is(err, message.ErrToken) {
 		t.Errorf("Extend with a failing store = %v, want ErrUnavailable", err)
 	}
 }

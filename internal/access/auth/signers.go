@@ -10,13 +10,12 @@ import (
 	"gopush/internal/message"
 )
 
-// A Signer is a number that identifies the origin of verified tokens: their signing key, issuer and
-// audience. A connection keeps this number instead of its token. The zero value stands for no
-// token.
-type Signer uint32
-
 // Trusts reports whether the tokens of s are still accepted. It never waits for I/O.
-func (j *JWT) Trusts(s Signer) bool { return j != nil && j.signersOf(s).trusts(s) }
+func (j *JWT) Trusts(s message.Signer) bool { return j != nil && j.signersOf(s).trusts(s) }
+
+// IsWithdrawn reports whether a credential with the signer s has lost its basis. That never happens
+// to a credential without a signer. It never waits for I/O.
+func (j *JWT) IsWithdrawn(s message.Signer) bool { return s != 0 && !j.Trusts(s) }
 
 // A SigningKeyID is the beginning of a signing key's fingerprint. Unlike a Signer, it is the same
 // on all nodes, and after a restart.
@@ -26,9 +25,8 @@ func signingKeyID(fingerprint [sha256.Size]byte) SigningKeyID {
 	return SigningKeyID(message.TagOf(fingerprint))
 }
 
-// SigningKeyOf returns the key that has signed the JWT of pass, or 0 if pass has no trusted signer.
-func (j *JWT) SigningKeyOf(pass message.VerifiedToken) SigningKeyID {
-	signer := Signer(uint32(pass.Tag()))
+// SigningKeyOf returns the signing key of a signer, or 0 if that signer is not trusted.
+func (j *JWT) SigningKeyOf(signer message.Signer) SigningKeyID {
 	s := j.signersOf(signer)
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -51,10 +49,10 @@ func (s *signers) accepts(id SigningKeyID) bool {
 
 // firstSeparateSigner is below the Signers of the tokens that JWTConfig.Subscriptions verifies, and
 // above all other Signers.
-const firstSeparateSigner Signer = 1 << 31
+const firstSeparateSigner message.Signer = 1 << 31
 
 // signersOf returns the table that has assigned s.
-func (j *JWT) signersOf(s Signer) *signers {
+func (j *JWT) signersOf(s message.Signer) *signers {
 	if s > firstSeparateSigner {
 		return &j.separate.signers
 	}
@@ -96,14 +94,14 @@ type signers struct {
 	// signing keys that were removed, newest first; never modified in place
 	withdrawn        []jwtkey.Key
 	audience, issuer string
-	byID             map[string]Signer
-	origins          map[Signer]*origin
-	last             Signer
+	byID             map[string]message.Signer
+	origins          map[message.Signer]*origin
+	last             message.Signer
 }
 
 // signerFor returns the Signer for the origin o, or an error if tokens of that origin are not
 // accepted.
-func (s *signers) signerFor(o *origin) (Signer, error) {
+func (s *signers) signerFor(o *origin) (message.Signer, error) {
 	name := o.id()
 	s.mu.RLock()
 	signer := s.byID[name]
@@ -122,7 +120,7 @@ func (s *signers) signerFor(o *origin) (Signer, error) {
 		name = o.id()
 	}
 	if s.origins == nil {
-		s.byID, s.origins = map[string]Signer{}, map[Signer]*origin{}
+		s.byID, s.origins = map[string]message.Signer{}, map[message.Signer]*origin{}
 	}
 	if s.byID[name] == 0 {
 		s.last++
@@ -189,17 +187,10 @@ func sameKeys(a, b []jwtkey.Key) bool {
 	})
 }
 
-func (s *signers) trusts(signer Signer) bool {
+func (s *signers) trusts(signer message.Signer) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.origins[signer] != nil
-}
-
-// isWithdrawn reports whether signer was in use once and is no longer trusted.
-func (s *signers) isWithdrawn(signer Signer) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return signer != 0 && signer <= s.last && s.origins[signer] == nil
 }
 
 func (s *signers) withdrawnKeys() []jwtkey.Key {

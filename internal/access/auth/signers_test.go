@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/message"
 )
 
 func TestReplaceWithdrawsOnlyTheSignersThatFail(t *testing.T) {
@@ -35,22 +36,22 @@ func TestReplaceWithdrawsOnlyTheSignersThatFail(t *testing.T) {
 		"no keys":             {func(c *auth.JWTConfig) { *c = auth.JWTConfig{} }, []string{"first", "crm", "second", "public"}},
 	} {
 		j, next := newJWT(t, all), all
-		tags := map[string]uint64{}
+		signers := map[string]message.Signer{}
 		for name, token := range tokens {
-			pass, err := j.Admit(t.Context(), "k", token)
+			credential, err := j.Admit(t.Context(), "k", token)
 			if err != nil {
 				t.Fatalf("Admit(%s): %v", name, err)
 			}
-			tags[name] = pass.Tag()
+			signers[name] = credential.Signer
 		}
 		tt.change(&next)
 		if err := j.Replace(t.Context(), next); err != nil {
 			t.Fatalf("%s: Replace: %v", name, err)
 		}
-		for token, tag := range tags {
+		for token, signer := range signers {
 			want := slices.Contains(tt.withdrawn, token)
-			if _, err := j.Admit(t.Context(), "k", tokens[token]); j.IsWithdrawn(tag) != want || (err != nil) != want {
-				t.Errorf("%s: for the token %s, IsWithdrawn = %v and Admit = %v, want withdrawn: %v", name, token, j.IsWithdrawn(tag), err, want)
+			if _, err := j.Admit(t.Context(), "k", tokens[token]); j.IsWithdrawn(signer) != want || (err != nil) != want {
+				t.Errorf("%s: for the token %s, IsWithdrawn = %v and Admit = %v, want withdrawn: %v", name, token, j.IsWithdrawn(signer), err, want)
 			}
 		}
 	}
@@ -67,7 +68,7 @@ func TestAFailedReplaceChangesNothing(t *testing.T) {
 
 func TestAnyNumberOfAudiencesIsAcceptedAndWithdrawn(t *testing.T) {
 	t.Parallel()
-	j, signers := newHMAC(t), map[auth.Signer]bool{}
+	j, signers := newHMAC(t), map[message.Signer]bool{}
 	for i := range 4200 {
 		c, err := j.Connection(t.Context(), signHMAC(t, fmt.Sprintf(`{"aud":"%d"}`, i)))
 		if err != nil || !j.Trusts(c.Signer) {
@@ -93,11 +94,11 @@ func TestAWithdrawnKeyCountsAsARevocation(t *testing.T) {
 	tokens, _, c := newTokens(t)
 	j := newJWT(t, auth.JWTConfig{HMACSecret: []byte(hmacSecret), Now: c.Now})
 	tokens.AcceptJWTs(j)
-	pass, err := tokens.Admit(t.Context(), "k", signHMAC(t, `{"channel":"k","exp":1767229200}`))
+	credential, err := tokens.Admit(t.Context(), "k", signHMAC(t, `{"channel":"k","exp":1767229200}`))
 	if err := errors.Join(err, j.Replace(t.Context(), auth.JWTConfig{})); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := tokens.Extend(t.Context(), "k", pass, 0); !errors.Is(err, auth.ErrWithdrawn) {
+	if _, err := tokens.Extend(t.Context(), "k", credential, 0); !errors.Is(err, auth.ErrWithdrawn) {
 		t.Errorf("Extend = %v, want ErrWithdrawn", err)
 	}
 }

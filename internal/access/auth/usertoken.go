@@ -43,7 +43,7 @@ func IsUserToken(token string) bool { return bearerOf(token) != nil }
 
 // UserOfToken returns the user that a token from RegisterForUser names, or "" for any other token.
 // It does not check whether the token is valid.
-func UserOfToken(token string) string { return message.VerifiedToken{Bearer: bearerOf(token)}.User() }
+func UserOfToken(token string) string { return message.Credential{Bearer: bearerOf(token)}.User() }
 
 // bearerOf returns the user that a registered token names, or nil if it names none.
 func bearerOf(token string) *message.Bearer {
@@ -61,19 +61,19 @@ func bearerOf(token string) *message.Bearer {
 }
 
 // admitRegistered checks a registered token, and adds the user that it names to the result.
-func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.VerifiedToken, error) {
+func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.Credential, error) {
 	bearer := bearerOf(token)
 	if bearer != nil && t.jwt.isAppUser(bearer.User) {
-		return message.VerifiedToken{}, ErrAppUser
+		return message.Credential{}, ErrAppUser
 	}
 	// This check comes first, so that attempts to use a revoked token do not renew it.
 	if bearer != nil && t.jwt.isRevoked(bearer.User, bearer.IssuedAt) {
-		return message.VerifiedToken{}, userError{ErrRevoked, bearer.User}
+		return message.Credential{}, userError{ErrRevoked, bearer.User}
 	}
-	pass, err := t.lookUp(ctx, key, token)
+	credential, err := t.lookUp(ctx, key, token)
 	if err == nil && bearer != nil {
-		pass.Bearer = bearer
+		credential.Bearer = bearer
 		t.jwt.noteAccepted(bearer.User, bearer.IssuedAt)
 	}
-	return pass, err
+	return credential, err
 }

@@ -1,9 +1,9 @@
 // Package authority has the one procedure that gives a client access to a key: Authority.Grant.
-// Protocols and features only collect credentials, and describe them in a grant.Claim.
+// Protocols and features only collect credentials, and describe them in a grant.Request.
 //
-//	Claim ─> removed? ─> banned? ─> expired or withdrawn? ─> the namespace's rules ─┬─> Grant
-//	  ^                                                                             ├─> refusal
-//	  └──────────────── the answer of the subscribe hook <─ Ask <─ ErrAsk <─────────┘
+//	Request ─> removed? ─> banned? ─> expired or withdrawn? ─> the namespace's rules ─┬─> Grant
+//	  ^                                                                               ├─> refusal
+//	  └────────────────── the answer of the subscribe hook <─ Ask <─ ErrAsk <─────────┘
 //
 // Package clients and the Redis keyring hold the credentials. Hooks have their own workers, so a
 // slow backend cannot delay reads of the store or the admission of other clients.
@@ -33,7 +33,7 @@ import (
 	"gopush/internal/message/grant"
 )
 
-// ErrAsk means that a hook must decide about a claim: the publish hook for grant.Publish, and
+// ErrAsk means that a hook must decide about a request: the publish hook for grant.Publish, and
 // otherwise the subscribe hook. To a caller that cannot ask, it is a refusal.
 var ErrAsk = fmt.Errorf("%w", auth.ErrNotAllowed)
 
@@ -52,81 +52,79 @@ type Authority struct {
 func (a *Authority) Stamp() grant.Stamp { return a.Removals.Stamp() }
 
 // Grant implements grant.Issuer. Its error may be ErrAsk.
-func (a *Authority) Grant(c grant.Claim) (_ grant.Grant, err error) {
+func (a *Authority) Grant(r grant.Request) (_ grant.Grant, err error) {
 	switch {
-	case c.Rules == grant.Backend:
-		return grant.ForBackend(c.Key), nil
-	case a.Removals.Affect(&c):
+	case r.Rules == grant.Backend:
+		return grant.ForBackend(r.Key), nil
+	case a.Removals.Affect(&r):
 		return grant.Grant{}, grant.ErrRemoved
-	case c.Pass.User() != "" && a.IsBanned(c.Pass.User(), c.Pass.Bearer.IssuedAt):
+	case r.Credential.User() != "" && a.IsBanned(r.Credential.User(), r.Credential.Bearer.IssuedAt):
 		return grant.Grant{}, auth.ErrRevoked
-	case c.Signer != 0 && !a.JWT.Trusts(auth.Signer(c.Signer)):
+	case a.JWT.IsWithdrawn(r.Signer):
 		return grant.Grant{}, auth.ErrWithdrawn
 	}
 
-	if c.Pass, err = a.JWT.Confirm(c.Pass); err != nil {
+	if r.Credential, err = a.JWT.Confirm(r.Credential); err != nil {
 		return grant.Grant{}, err
 	}
 
-	switch verdict := a.Verdict(c); {
+	switch verdict := a.Verdict(r); {
 	case verdict == auth.AskBackend:
 		return grant.Grant{}, ErrAsk
 	case verdict != auth.Allowed:
-		return grant.Grant{}, a.Access().Refusal(c.Key, verdict)
-	case c.Need&grant.Resume != 0 && !a.MayResume(c):
+		return grant.Grant{}, a.Access().Refusal(r.Key, verdict)
+	case r.Need&grant.Resume != 0 && !a.MayResume(r):
 		return grant.Grant{}, auth.ErrResume
 	}
-	return grant.New(a, c), nil
+	return grant.New(a, r), nil
 }
 
-// MayBeRevoked reports whether the token of c must be verified again, because a removal after
-// c.Since may concern it, or because its signing key has been withdrawn.
-func MayBeRevoked(issuer grant.Issuer, c grant.Claim) bool {
-	c.Need = 0 // The access rules do not matter here.
-	_, err := issuer.Grant(c)
-
-	// The tag of a registered token can match a withdrawn signer by chance, and would do so again
-	// after every verification.
-	isWithdrawn := err == auth.ErrWithdrawn && !auth.IsRegistered(c.Pass)
-	return err == grant.ErrRemoved || isWithdrawn
+// MayBeRevoked reports whether the token of r must be verified again, because a removal after
+// r.Since may concern it, or because its signing key has been withdrawn.
+func MayBeRevoked(issuer grant.Issuer, r grant.Request) bool {
+	r.Need = 0 // The access rules do not matter here.
+	_, err := issuer.Grant(r)
+	return err == grant.ErrRemoved || err == auth.ErrWithdrawn
 }
 
-// A Question has what the subscribe hook gets in addition to a claim.
+// A Question has what the subscribe hook gets in addition to a request.
 type Question struct {
 	From  hooks.Caller
-	Token string // is sent only if the claim's pass does not identify the client
+	Token string // is sent only if the request's credential does not identify the client
 	Data  []byte
 }
 
 // Resolve is like Grant, but asks the subscribe hook if that is needed.
-func (a *Authority) Resolve(ctx context.Context, c grant.Claim, q Question) (grant.Grant, error) {
-	g, err := a.Grant(c)
+func (a *Authority) Resolve(ctx context.Context, r grant.Request, q Question) (grant.Grant, error) {
+	g, err := a.Grant(r)
 	if err == ErrAsk {
-		g, _, err = a.Ask(ctx, c, q)
+		g, _, err = a.Ask(ctx, r, q)
 	}
 	return g, err
 }
 
-// Ask asks the subscribe hook about c, and then calls Grant with the answer as the credential. It
+// Ask asks the subscribe hook about r, and then calls Grant with the answer as the credential. It
 // also returns the errors of hooks.Client.Subscribe.
-func (a *Authority) Ask(ctx context.Context, c grant.Claim, q Question) (grant.Grant, hooks.Subscribed, error) {
-	if b := c.Pass.Bearer; b != nil {
+func (a *Authority) Ask(ctx context.Context, r grant.Request, q Question) (grant.Grant, hooks.Subscribed, error) {
+	if b := r.Credential.Bearer; b != nil {
 		q.From.User, q.From.Meta, q.Token = b.User, b.Meta, ""
 	}
-	answer, err := a.Hooks.Subscribe(ctx, q.From, hooks.SubscribeRequest{Key: c.Key, Token: q.Token, Data: q.Data})
+	answer, err := a.Hooks.Subscribe(ctx, q.From, hooks.SubscribeRequest{Key: r.Key, Token: q.Token, Data: q.Data})
 	if err != nil {
 		return grant.Grant{}, answer, err
 	}
-	c.Pass, c.ForceRecovery = a.JWT.BackendPass(c.Pass, answer.Expires), answer.Override.ForceRecovery
-	g, err := a.Grant(c)
+
+	r.Credential = a.JWT.AnswerCredential(r.Credential, answer.Expires)
+	r.ForceRecovery = answer.Override.ForceRecovery
+	g, err := a.Grant(r)
 	return g, answer, err
 }
 
-// Approve asks the publish hook about a message of the client of c. It returns an error unless the
+// Approve asks the publish hook about a message of the client of r. It returns an error unless the
 // hook accepts the message, and the client may publish both before and after the call.
-func (a *Authority) Approve(ctx context.Context, c grant.Claim, from hooks.Caller, data []byte) (hooks.Published, error) {
-	c.IsApproved = true
-	g, err := a.Grant(c)
+func (a *Authority) Approve(ctx context.Context, r grant.Request, from hooks.Caller, data []byte) (hooks.Published, error) {
+	r.IsApproved = true
+	g, err := a.Grant(r)
 	if err != nil {
 		return hooks.Published{}, err
 	}

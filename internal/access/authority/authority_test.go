@@ -47,14 +47,14 @@ func (n *node) reload(class namespace.Class) {
 	n.access = &auth.Access{Namespaces: namespace.New(namespace.Defaults{}, namespace.Namespace{Prefix: "room", Subscribe: class, History: class})}
 }
 
-// userPass returns a pass of the user "ann" that lasts for a minute.
-func (n *node) userPass() message.VerifiedToken {
-	return n.JWT.IdentityPass(&auth.Connection{User: "ann", Expires: n.now.Add(time.Minute)})
+// userCredential returns a credential of the user "ann" that lasts for a minute.
+func (n *node) userCredential() message.Credential {
+	return n.JWT.ConnectionCredential(&auth.Connection{User: "ann", Expires: n.now.Add(time.Minute)})
 }
 
-func (n *node) mustGrant(t *testing.T, pass message.VerifiedToken) grant.Grant {
+func (n *node) mustGrant(t *testing.T, credential message.Credential) grant.Grant {
 	t.Helper()
-	g, err := n.Grant(grant.Claim{Key: "room", Need: grant.History, Pass: pass, Since: n.Stamp()})
+	g, err := n.Grant(grant.Request{Key: "room", Need: grant.History, Credential: credential, Since: n.Stamp()})
 	if err != nil {
 		t.Fatalf("Grant: %v", err)
 	}
@@ -63,7 +63,7 @@ func (n *node) mustGrant(t *testing.T, pass message.VerifiedToken) grant.Grant {
 
 func TestReadReturnsNothingIfAccessEndsMeanwhile(t *testing.T) {
 	t.Parallel()
-	token := auth.AssumedPass(true, nil)
+	token := message.Credential{Kind: message.RegisteredToken, Hash: [32]byte{1}}
 	for _, tt := range []struct {
 		name  string
 		class namespace.Class
@@ -86,8 +86,8 @@ func TestReadReturnsNothingIfAccessEndsMeanwhile(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := newNode(t, tt.class)
-			g := n.mustGrant(t, map[namespace.Class]message.VerifiedToken{
-				namespace.Users: n.userPass(), namespace.Backend: n.JWT.BackendPass(n.userPass(), time.Time{}), namespace.Token: token,
+			g := n.mustGrant(t, map[namespace.Class]message.Credential{
+				namespace.Users: n.userCredential(), namespace.Backend: n.JWT.AnswerCredential(n.userCredential(), time.Time{}), namespace.Token: token,
 			}[tt.class])
 			got, err := grant.Use(g, grant.History, func(key string) (string, error) {
 				tt.end(n)
@@ -103,8 +103,8 @@ func TestReadReturnsNothingIfAccessEndsMeanwhile(t *testing.T) {
 func TestRequiringTokensEndsTheAnswersForClientsWithoutOne(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, namespace.Backend)
-	known := n.mustGrant(t, n.JWT.BackendPass(n.userPass(), time.Time{}))
-	unknown := n.mustGrant(t, n.JWT.BackendPass(message.VerifiedToken{}, time.Time{}))
+	known := n.mustGrant(t, n.JWT.AnswerCredential(n.userCredential(), time.Time{}))
+	unknown := n.mustGrant(t, n.JWT.AnswerCredential(message.Credential{}, time.Time{}))
 	n.access.RequiresTokens = true
 	if err := known.Check(grant.History); err != nil {
 		t.Errorf("a client with a credential is refused: %v", err)
@@ -114,10 +114,10 @@ func TestRequiringTokensEndsTheAnswersForClientsWithoutOne(t *testing.T) {
 	}
 }
 
-func TestGrantHasOnlyTheRightsThatWereClaimed(t *testing.T) {
+func TestGrantHasOnlyTheRightsThatWereRequested(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, namespace.Everybody)
-	for name, g := range map[string]grant.Grant{"the zero value": {}, "a grant for the history": n.mustGrant(t, n.userPass())} {
+	for name, g := range map[string]grant.Grant{"the zero value": {}, "a grant for the history": n.mustGrant(t, n.userCredential())} {
 		_, err := grant.Use(g, grant.Subscribe, func(string) (int, error) {
 			t.Errorf("%s allows subscribing", name)
 			return 0, nil
@@ -131,16 +131,16 @@ func TestGrantHasOnlyTheRightsThatWereClaimed(t *testing.T) {
 func TestWaitingDoesNotLengthenASubscription(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, namespace.Users)
-	pass := n.userPass()
+	credential := n.userCredential()
 	n.now = n.now.Add(50 * time.Second)
-	if left := n.mustGrant(t, pass).Pass().RecheckIn; left <= 0 || left > 10*time.Second {
-		t.Errorf("the pass is checked again in %v, want within the 10s that it has left", left)
+	if left := n.mustGrant(t, credential).Credential().RecheckIn; left <= 0 || left > 10*time.Second {
+		t.Errorf("the credential is checked again in %v, want within the 10s that it has left", left)
 	}
 }
 
 func TestCheckDoesNotAllocate(t *testing.T) {
 	n := newNode(t, namespace.Users)
-	g := n.mustGrant(t, n.userPass())
+	g := n.mustGrant(t, n.userCredential())
 	if got := testing.AllocsPerRun(100, func() { _ = g.Check(grant.History) }); got != 0 {
 		t.Errorf("Check makes %v allocations, want 0", got)
 	}

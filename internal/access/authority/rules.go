@@ -13,89 +13,127 @@ var rights = [...]grant.Rights{
 	auth.Presence: grant.Presence, auth.Count: grant.Count,
 }
 
-// Verdict returns what the access rules say about c, apart from grant.Resume. It gives no access,
+// Verdict returns what the access rules say about r, apart from grant.Resume. It gives no access,
 // and does not check the credential. Callers use it to choose a credential, or to find the
 // subscriptions that a reload has forbidden.
-func (a *Authority) Verdict(c grant.Claim) auth.Verdict {
+func (a *Authority) Verdict(r grant.Request) auth.Verdict {
 	access, verdict := a.Access(), auth.Allowed
 	for action, right := range rights {
-		if c.Need&right != 0 {
-			verdict = min(verdict, decide(access, &c, auth.Action(action)))
+		if r.Need&right != 0 {
+			verdict = min(verdict, decide(access, &r, auth.Action(action)))
 		}
 	}
 	return verdict
 }
 
-// UsesToken reports whether a token for the key would change any verdict for the client of c.
-func (a *Authority) UsesToken(c grant.Claim) bool {
-	return a.Access().UsesToken(requestOf(&c, auth.Subscribe))
+// UsesToken reports whether a token for the key would change any verdict for the client of r.
+func (a *Authority) UsesToken(r grant.Request) bool {
+	return a.Access().UsesToken(queryOf(&r, auth.Subscribe))
 }
 
-// MayResume reports whether the subscriber of c has the right grant.Resume. Like Verdict, it gives
+// MayResume reports whether the subscriber of r has the right grant.Resume. Like Verdict, it gives
 // no access.
-func (a *Authority) MayResume(c grant.Claim) bool {
-	access, r := a.Access(), requestOf(&c, auth.Subscribe)
-	switch c.Rules {
+func (a *Authority) MayResume(r grant.Request) bool {
+	access, q := a.Access(), queryOf(&r, auth.Subscribe)
+	switch r.Rules {
 	case grant.Signed:
 		return true
 	case grant.Connected:
-		return access.MayResume(r, c.AsksToResume && !c.IsListed, c.ForceRecovery)
+		return access.MayResume(q, r.AsksToResume && !r.IsListed(), r.ForceRecovery)
 	}
-	if c.ForceRecovery != nil && *c.ForceRecovery {
-		c.ForceRecovery = nil // For the other clients, an override can only take the right away.
+	if r.ForceRecovery != nil && *r.ForceRecovery {
+		r.ForceRecovery = nil // For the other clients, an override can only take the right away.
 	}
 	// If only a backend's list admits the client, it cannot ask to resume, as in Centrifuge's
 	// server-side subscriptions.
-	return access.MayResume(r, !c.IsListed || access.Decide(r) == auth.Allowed, c.ForceRecovery)
+	return access.MayResume(q, !r.IsListed() || access.Decide(q) == auth.Allowed, r.ForceRecovery)
 }
 
-func requestOf(c *grant.Claim, action auth.Action) auth.Query {
-	isConnected := c.Rules == grant.Connected
+func queryOf(r *grant.Request, action auth.Action) auth.Query {
+	isConnected := r.Rules == grant.Connected
 	return auth.Query{
-		Action: action, Key: c.Key, User: c.EntitledUser(), Proof: c.Proof(),
-		WithRules: isConnected, IsConnected: isConnected, IsSubscribed: c.IsSubscribed,
+		Action: action, Key: r.Key, User: r.EntitledUser(), Proof: r.Proof(),
+		WithRules: isConnected, IsConnected: isConnected, IsSubscribed: r.IsSubscribed,
 	}
 }
 
-func decide(access *auth.Access, c *grant.Claim, action auth.Action) auth.Verdict {
-	r := requestOf(c, action)
-	switch {
-	case access.IsSealed(c.Key):
+// decide has the rules that depend on how a client has connected, or on more than the strength of
+// its credential. It leaves all other requests to auth.Access.Decide.
+func decide(access *auth.Access, r *grant.Request, action auth.Action) auth.Verdict {
+	// Not even a backend can open a sealed key to a client.
+	if access.IsSealed(r.Key) {
 		return auth.Denied
-	case c.Rules == grant.Signed, c.IsListed && action == auth.Subscribe:
-		return auth.Allowed
-	case c.Rules == grant.Legacy && action == auth.History && access.HasOpenHistory(c.Key):
-		return auth.Allowed
-	// A reload has begun to require a credential, so the hook would no longer be asked.
-	case access.RequiresTokens && !r.IsConnected && auth.IsOnlyAnAnswer(c.Pass):
-		return auth.NeedsToken
-	case c.Rules == grant.AnyProtocol && action == auth.Subscribe:
-		return access.DecideAnyProtocol(r)
-	case isAnswerOutdated(access, r):
-		r.Proof = message.IdentityProof
 	}
 
-	verdict := access.Decide(r)
-	if c.Rules == grant.AnyProtocol && action == auth.History && access.ShowsHistoryToConnection(r, c.IsListed) {
+	// The protocol of an app has applied its own rules.
+	if r.Rules == grant.Signed {
 		return auth.Allowed
 	}
-	if verdict == auth.AskBackend && action == auth.Publish && c.IsApproved {
+
+	// The backend has chosen this subscriber, so the namespace does not matter.
+	if action == auth.Subscribe && r.IsListed() {
+		return auth.Allowed
+	}
+
+	q := queryOf(r, action)
+	if action == auth.History && opensHistory(access, r, q) {
+		return auth.Allowed
+	}
+
+	// A reload has begun to require a credential, so the hook would no longer be asked.
+	hasOnlyAnAnswer := r.Credential.Kind == message.BareHookAnswer && !q.IsConnected
+	if hasOnlyAnAnswer && access.RequiresTokens {
+		return auth.NeedsToken
+	}
+
+	// The request accompanies a subscription, whose protocol the node does not know.
+	if r.Rules == grant.AnyProtocol && action == auth.Subscribe {
+		return access.DecideAnyProtocol(q)
+	}
+
+	if isAnswerOutdated(access, q) {
+		q.Proof = message.IdentityProof
+	}
+
+	// Such a request may also read the history that the subscription's own connection could read.
+	accompaniesReader := r.Rules == grant.AnyProtocol && action == auth.History
+	if accompaniesReader && access.ShowsHistoryToConnection(q, r.IsListed()) {
+		return auth.Allowed
+	}
+
+	// The caller asks the publish hook itself.
+	verdict := access.Decide(q)
+	isLeftToCaller := action == auth.Publish && r.IsApproved
+	if verdict == auth.AskBackend && isLeftToCaller {
 		return auth.Allowed
 	}
 	return verdict
 }
 
-// isAnswerOutdated reports whether the credential of r is an answer of the subscribe hook, and a
+// opensHistory reports whether r may read the history although its credential is no token for the
+// key. The query q describes that read.
+func opensHistory(access *auth.Access, r *grant.Request, q auth.Query) bool {
+	// The clients of gopush-cluster send no token to /1/msg/get.
+	if r.Rules == grant.Legacy && access.HasOpenHistory(r.Key) {
+		return true
+	}
+
+	// A listed key can be read wherever a token for that key can.
+	q.Proof = message.TokenProof
+	return r.IsListed() && access.Decide(q) == auth.Allowed
+}
+
+// isAnswerOutdated reports whether the credential of q is an answer of the subscribe hook, and a
 // reload has since replaced that hook by another rule. Such an answer must not open a key that now
 // needs a token.
-func isAnswerOutdated(access *auth.Access, r auth.Query) bool {
-	if r.Proof != message.BackendProof || r.IsSubscribed {
+func isAnswerOutdated(access *auth.Access, q auth.Query) bool {
+	if q.Proof != message.BackendProof || q.IsSubscribed {
 		return false
 	}
-	r.Proof = message.IdentityProof
-	if access.Decide(r) == auth.AskBackend {
+	q.Proof = message.IdentityProof
+	if access.Decide(q) == auth.AskBackend {
 		return false
 	}
-	r.Action = auth.Subscribe
-	return access.Class(r) != namespace.Backend
+	q.Action = auth.Subscribe
+	return access.Class(q) != namespace.Backend
 }

@@ -17,7 +17,7 @@ func (h publicHandlers) serveCounts(r *http.Request) (any, error) {
 	return h.service.answerCounts(r, func(key string) (g grant.Grant, holder message.Holder, err error) {
 		g, err = h.authorize(r, key)
 		if err == nil {
-			holder, err = h.service.cfg.Positions.HolderOf("", g.Pass(), "")
+			holder, err = h.service.cfg.Positions.HolderOf("", g.Credential(), "")
 		}
 		return g, holder, err
 	})

@@ -155,7 +155,7 @@ func (h publicHandlers) identify(r *http.Request, params url.Values) (g grant.Gr
 	if g, err = h.authorize(r, r.PathValue("key")); err != nil {
 		return g, holder, err
 	}
-	if holder, err = h.service.cfg.Positions.HolderOf("", g.Pass(), params.Get("device")); err != nil {
+	if holder, err = h.service.cfg.Positions.HolderOf("", g.Credential(), params.Get("device")); err != nil {
 		return g, holder, &web.Error{Status: http.StatusForbidden, Code: "anonymous", Message: err.Error()}
 	}
 	return g, holder, nil

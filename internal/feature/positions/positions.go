@@ -153,24 +153,25 @@ func (s *Service) Run(ctx context.Context) {
 }
 
 // HolderOf returns the holder for a client's device, or for its read marker if device is empty. The
-// parameter "user" is the user of the client's connection, if any, and pass is the client's token
-// for the key. The error wraps message.ErrDevice or message.ErrAnonymous. HolderOf does not block.
-func (s *Service) HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error) {
+// parameter "user" is the user of the client's connection, if any, and credential is the client's
+// token for the key. The error wraps message.ErrDevice or message.ErrAnonymous. HolderOf does not
+// block.
+func (s *Service) HolderOf(user string, credential message.Credential, device string) (message.Holder, error) {
 	if device != "" {
 		if err := message.CheckDevice(device); err != nil {
 			return message.Holder{}, err
 		}
 	}
 	if user == "" {
-		user = pass.User()
+		user = credential.User()
 	}
 	switch {
 	case user != "":
 		return message.Holder{User: user, Device: device}, nil
 	// Only a registered token can hold a position itself. A JWT cannot, because the client replaces
 	// it when it expires.
-	case auth.IsRegistered(pass):
-		return message.Holder{Token: pass.Tag(), Device: device}, nil
+	case credential.IsRegistered():
+		return message.Holder{Token: credential.Tag(), Device: device}, nil
 	}
 	return message.Holder{}, message.ErrAnonymous
 }

@@ -196,11 +196,11 @@ func (p *process) register(ctx context.Context, key, user string) error {
 		return err
 	}
 	r.SetPathValue("key", key)
-	claim := grant.Claim{
-		Key: key, Need: grant.Subscribe, Since: p.authority.Stamp(), IsListed: true,
-		Pass: auth.AssumedPass(false, &message.Bearer{Identity: message.Identity{User: user}}),
+	request := grant.Request{
+		Key: key, Need: grant.Subscribe, Since: p.authority.Stamp(),
+		Credential: message.Credential{Kind: message.ConnectionToken, Bearer: &message.Bearer{Identity: message.Identity{User: user}, Keys: []string{key}}},
 	}
-	for _, route := range p.devices.PublicRoutes(func(*http.Request, string) (grant.Grant, error) { return p.authority.Grant(claim) }) {
+	for _, route := range p.devices.PublicRoutes(func(*http.Request, string) (grant.Grant, error) { return p.authority.Grant(request) }) {
 		if strings.HasPrefix(route.Pattern, http.MethodPost) {
 			_, err = route.JSON(r)
 		}

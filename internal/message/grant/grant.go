@@ -1,14 +1,14 @@
 // Package grant has the permission that a client needs to use a key, on every protocol.
 //
-//	credential ─> Claim ─> Issuer.Grant ─> Grant ─┬─> Use: read or store
-//	                            ^                 └─> gateway.Join.Admit: subscribe
-//	                            └── asked again at each use
+//	Credential ─> Request ─> Issuer.Grant ─> Grant ─┬─> Use: read or store
+//	                              ^                 └─> gateway.Join.Admit: subscribe
+//	                              └── asked again at each use
 //
-// A Claim says what a client wants and what it has shown. Package authority decides about it, and
-// the result is a Grant. Access can end while a request waits for a hook or for the store, so each
-// use of a Grant repeats the decision. That does not block or allocate.
+// A Request says what a client wants and what it has proved. Package authority decides about it,
+// and the result is a Grant. Access can end while a request waits for a hook or for the store, so
+// each use of a Grant repeats the decision. That does not block or allocate.
 //
-// A Grant lasts for one request. A subscription keeps only the tag of its token, so idle
+// A Grant lasts for one request. A subscription keeps only a packed credential, so idle
 // connections do not grow, and a delivery checks nothing. The code that ends a client's access must
 // therefore also end its subscriptions.
 package grant
@@ -19,24 +19,24 @@ import (
 	"gopush/internal/message"
 )
 
-// An Issuer decides about claims. *authority.Authority is the Issuer of a node. The methods do not
+// An Issuer decides about requests. *authority.Authority is the Issuer of a node. The methods do not
 // block, and are safe for concurrent use.
 type Issuer interface {
-	// Stamp returns the value for Claim.Since that stands for the present.
+	// Stamp returns the value for Request.Since that stands for the present.
 	Stamp() Stamp
-	// Grant returns a Grant if c is valid now. The error is ErrRemoved, after which the client may
+	// Grant returns a Grant if r is valid now. The error is ErrRemoved, after which the client may
 	// try again, or wraps message.ErrToken.
-	Grant(c Claim) (Grant, error)
+	Grant(r Request) (Grant, error)
 }
 
 // A Grant lets one client use one key. The zero value allows nothing.
 type Grant struct {
-	claim  Claim
-	issuer Issuer
+	request Request
+	issuer  Issuer
 }
 
-// New returns the Grant for a claim that the issuer has accepted. Only an Issuer may call it.
-func New(issuer Issuer, c Claim) Grant { return Grant{c, issuer} }
+// New returns the Grant for a request that the issuer has accepted. Only an Issuer may call it.
+func New(issuer Issuer, r Request) Grant { return Grant{r, issuer} }
 
 // ForBackend returns a Grant with all rights, for a caller whose API key has been checked.
 func ForBackend(key string) Grant { return OnBehalfOf("", key, nil) }
@@ -44,27 +44,27 @@ func ForBackend(key string) Grant { return OnBehalfOf("", key, nil) }
 // OnBehalfOf is like ForBackend, for a backend that stores something for user. The Grant ends when
 // that user is removed from the key.
 func OnBehalfOf(user, key string, removals *Removals) Grant {
-	return Grant{Claim{Key: key, Need: ^Rights(0), Rules: Backend, User: user, Since: removals.Stamp()}, removals}
+	return Grant{Request{Key: key, Need: ^Rights(0), Rules: Backend, User: user, Since: removals.Stamp()}, removals}
 }
 
 // Key returns the key that g opens.
-func (g Grant) Key() string { return g.claim.Key }
+func (g Grant) Key() string { return g.request.Key }
 
-// Pass returns the client's verified credential.
-func (g Grant) Pass() message.VerifiedToken { return g.claim.Pass }
+// Credential returns the client's verified credential.
+func (g Grant) Credential() message.Credential { return g.request.Credential }
 
-// Claim returns the claim for which g was issued.
-func (g Grant) Claim() Claim { return g.claim }
+// Request returns the request for which g was issued.
+func (g Grant) Request() Request { return g.request }
 
 var errMissing = fmt.Errorf("%w: the request has no grant for this", message.ErrToken)
 
 // Check returns an error unless g has the given rights, and would still be issued. The errors are
 // those of Issuer.Grant. Call it directly before a write, and read through Use.
 func (g Grant) Check(need Rights) error {
-	if g.issuer == nil || need&^g.claim.Need != 0 {
+	if g.issuer == nil || need&^g.request.Need != 0 {
 		return errMissing
 	}
-	_, err := g.issuer.Grant(g.claim)
+	_, err := g.issuer.Grant(g.request)
 	return err
 }
 
@@ -76,7 +76,7 @@ func Use[T any](g Grant, need Rights, f func(key string) (T, error)) (T, error) 
 	if err := g.Check(need); err != nil {
 		return none, err
 	}
-	result, err := f(g.claim.Key)
+	result, err := f(g.request.Key)
 	if ended := g.Check(need); ended != nil {
 		return none, ended
 	}

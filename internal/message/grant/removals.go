@@ -71,28 +71,28 @@ func (r *Removals) Stamp() Stamp {
 	return Stamp(r.count.Load())
 }
 
-// Affect reports whether a removal after c.Since may concern the client of c.
-func (r *Removals) Affect(c *Claim) bool {
-	if r == nil || r.Stamp() == c.Since {
+// Affect reports whether a removal after request.Since may concern the client of request.
+func (r *Removals) Affect(request *Request) bool {
+	if r == nil || r.Stamp() == request.Since {
 		return false
 	}
 	has := func(removal Removal) bool {
 		slots := r.slots(removal)
-		return Stamp(min(slots[0].Load(), slots[1].Load(), slots[2].Load())) > c.Since
+		return Stamp(min(slots[0].Load(), slots[1].Load(), slots[2].Load())) > request.Since
 	}
-	key, user := c.Key, cmp.Or(c.Pass.User(), c.User)
+	key, user := request.Key, cmp.Or(request.Credential.User(), request.User)
 	if has(Removal{Key: key, User: user}) || has(Removal{User: user}) || has(Removal{Key: key, AllUsers: true}) {
 		return true
 	}
-	return c.Pass.Proof() == message.TokenProof &&
-		(has(Removal{Key: key, Token: c.Pass.Tag()}) || has(Removal{Key: key, AllTokens: true}) || has(Removal{AllTokens: true}))
+	return request.Credential.Proof() == message.TokenProof &&
+		(has(Removal{Key: key, Token: request.Credential.Tag()}) || has(Removal{Key: key, AllTokens: true}) || has(Removal{AllTokens: true}))
 }
 
 // Grant implements an Issuer without access rules, which refuses only the clients that have been
 // removed.
-func (r *Removals) Grant(c Claim) (Grant, error) {
-	if r.Affect(&c) {
+func (r *Removals) Grant(request Request) (Grant, error) {
+	if r.Affect(&request) {
 		return Grant{}, ErrRemoved
 	}
-	return Grant{c, r}, nil
+	return Grant{request, r}, nil
 }

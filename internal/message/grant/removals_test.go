@@ -17,7 +17,7 @@ func TestRemovalsRarelyAffectOtherUsers(t *testing.T) {
 	}
 	falsePositives := 0
 	for i := range removed + others {
-		isAffected := removals.Affect(&grant.Claim{Key: strconv.Itoa(i), User: strconv.Itoa(i)})
+		isAffected := removals.Affect(&grant.Request{Key: strconv.Itoa(i), User: strconv.Itoa(i)})
 		if i < removed && !isAffected {
 			t.Errorf("the removal of user %d has no effect", i)
 		}
@@ -45,7 +45,7 @@ func TestStampCountsOnlyRemovalsThatHaveEffect(t *testing.T) {
 		}
 	})
 	for now := removals.Stamp(); now < total; now = removals.Stamp() {
-		if now > 0 && !removals.Affect(&grant.Claim{Key: "k", User: "ann", Since: now - 1}) {
+		if now > 0 && !removals.Affect(&grant.Request{Key: "k", User: "ann", Since: now - 1}) {
 			t.Fatalf("the stamp counts removal %d, which has no effect yet", now)
 		}
 	}

@@ -79,7 +79,7 @@ func (s *Server) readWith(r *request, q query, read readFunc, largest int) error
 	body := joinChunks(page.IsJSON(), page.Chunks)
 	isEmpty := len(page.Chunks) == 0
 	if r.isPublic && !isEmpty {
-		s.cfg.OnRead(r.Request, r.grant.Pass().User(), r.key, page.Chunks[0].Offset, page.Chunks[len(page.Chunks)-1].Offset)
+		s.cfg.OnRead(r.Request, r.grant.Credential().User(), r.key, page.Chunks[0].Offset, page.Chunks[len(page.Chunks)-1].Offset)
 	}
 	page.Chunks = nil
 	if q.live == liveSSE {

@@ -65,7 +65,7 @@ func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step)
 			user := s.User()
 			if then != nil {
 				then(c.Session)
-				p.renewPasses(s, c)
+				p.renewCredentials(s, c)
 			}
 			// The command may have been HELLO with AUTH, which can switch between RESP2 and RESP3.
 			c.updateEncoding(s)
@@ -91,7 +91,7 @@ func (p *Protocol) scheduleAsk(s gateway.Session, c *client, step *command.Step,
 		return dst, func(s gateway.Session) {
 			user := s.User()
 			then(c.Session)
-			p.renewPasses(s, c)
+			p.renewCredentials(s, c)
 			if s.User() != user && p.hasRevokedSubscription(s, c) {
 				s.Disconnect()
 			}
@@ -99,10 +99,10 @@ func (p *Protocol) scheduleAsk(s gateway.Session, c *client, step *command.Step,
 	}
 }
 
-// renewPasses gives the gateway the latest verified token for each key that c subscribes to. Each
-// subscription then lasts as long as that token is valid, instead of ending with an older token. It
-// also gives the connection the user that the tokens name.
-func (p *Protocol) renewPasses(s gateway.Session, c *client) {
+// renewCredentials gives the gateway the latest verified token for each key that c subscribes to.
+// Each subscription then lasts as long as that token is valid, instead of ending with an older
+// token. It also gives the connection the user that the tokens name.
+func (p *Protocol) renewCredentials(s gateway.Session, c *client) {
 	s.SetIdentity(c.Identity())
 	if !c.UsesTokens() {
 		return

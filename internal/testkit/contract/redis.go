@@ -14,11 +14,13 @@ import (
 func redisPaths() []*Path {
 	return []*Path{
 		redisPath("subscribe", "SUBSCRIBE KEY", Path{Covers: []string{"service *redis.Protocol", "package protocol/redis"}}),
+		listed(redisPath("subscribe", "SUBSCRIBE KEY", Path{})),
 		redisPath("ssubscribe", "SSUBSCRIBE KEY", Path{}),
 		redisPath("xrange", "XRANGE KEY (AFTER +", Path{Kind: Read, Start: AfterPosition, Right: "history"}),
 		redisPath("xrevrange", "XREVRANGE KEY + (AFTER", Path{Kind: Read, Start: AfterPosition, Right: "history"}),
 		redisPath("xread", "XREAD STREAMS KEY AFTER", Path{Kind: Read, Start: AfterPosition}),
 		redisPath("xread-block", "XREAD STREAMS KEY LATEST; XREAD BLOCK 0 STREAMS KEY LATEST", Path{IsPoll: true}),
+		listed(redisPath("xread-block", "XREAD STREAMS KEY LATEST; XREAD BLOCK 0 STREAMS KEY LATEST", Path{IsPoll: true})),
 		redisPath("xinfo-stream", "XINFO STREAM KEY FULL", Path{Kind: Read, Start: Stored, Right: "history"}),
 		redisPath("xinfo-groups", "XINFO GROUPS KEY", Path{Kind: Query, Right: "history", Prepare: createGroup}),
 		redisPath("xinfo-consumers", "XINFO CONSUMERS KEY group", Path{Kind: Query, Right: "history", Prepare: createGroup}),
@@ -69,6 +71,14 @@ func redisPath(name, commands string, p Path) *Path {
 		}
 	}
 	return &p
+}
+
+// listed turns p into the path of a client whose connection token lists the key.
+func listed(p *Path) *Path {
+	p.Name += "-listed"
+	p.IsServerSide = true
+	p.Accepts = UserJWT
+	return p
 }
 
 // subscriberCount returns the path of a subcommand of PUBSUB. The key has one subscriber, so a

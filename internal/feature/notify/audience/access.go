@@ -24,17 +24,17 @@ import (
 // whose credential has lapsed.
 func (a *Audience) Grant(ctx context.Context, key string, c *devices.Credential, isPhone bool) (g grant.Grant, maySeePayload bool, err error) {
 	issuer := a.cfg.Authority
-	bearer := &message.Bearer{Identity: message.Identity{User: c.User, IssuedAt: c.IssuedAt}, Meta: c.Meta}
-	registered := grant.Claim{
-		Key: key, Need: grant.Subscribe, Rules: grant.AnyProtocol, Since: issuer.Stamp(), IsListed: c.IsListed,
-		Pass: auth.AssumedPass(isPhone || c.IsKeyJWT && !c.IsListed || c.TokenHash != nil, bearer),
+	registered := grant.NewRequest(c.Restore(key), key, grant.Subscribe, issuer.Stamp()).Under(grant.AnyProtocol)
+	if isPhone {
+		registered.Credential.Kind = message.KeyJWT
 	}
 	if err := a.CheckCredential(ctx, key, c); err != nil {
 		return g, false, err
 	}
+
 	current := registered
 	if isPhone || a.hasLapsed(c) {
-		current.Pass, current.IsListed = auth.AssumedPass(false, bearer), false
+		current.Credential = c.RestoreUser()
 	}
 	if issuer.Verdict(current) < auth.AskBackend {
 		g, err = issuer.Grant(registered)

@@ -226,8 +226,8 @@ const browserKey = "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4
 // addBrowser subscribes a browser of user to the key "room".
 func (f *fixture) addBrowser(user string) error {
 	routes := f.cfg.Devices.PublicRoutes(func(_ *http.Request, key string) (grant.Grant, error) {
-		pass := auth.AssumedPass(false, &message.Bearer{Identity: message.Identity{User: user}})
-		return f.authority.Grant(grant.Claim{Key: key, Need: grant.Subscribe, Since: f.authority.Stamp(), IsListed: true, Pass: pass})
+		credential := message.Credential{Kind: message.ConnectionToken, Bearer: &message.Bearer{Identity: message.Identity{User: user}, Keys: []string{key}}}
+		return f.authority.Grant(grant.NewRequest(credential, key, grant.Subscribe, f.authority.Stamp()))
 	})
 	body := fmt.Sprintf(`{"endpoint":%q,"keys":{"p256dh":%q,"auth":%q}}`, f.endpoint, browserKey, strings.Repeat("A", 22))
 	return f.post(routes, "POST /v1/webpush/{key}", user, body)

@@ -38,7 +38,7 @@ type Config struct {
 	// Authorize checks a client's token for key. It may block. An error that wraps
 	// message.ErrUnknownKey or message.ErrToken means that the token is refused. Any other error
 	// means that the check failed. If Authorize and Guard are nil, all clients may access every key.
-	Authorize func(ctx context.Context, key, token string) (message.VerifiedToken, error)
+	Authorize func(ctx context.Context, key, token string) (message.Credential, error)
 	// Issuer decides about each key in the commands of a public listener's clients. If Issuer and
 	// Guard are nil, a client may read the keys for which Authorize has accepted its token. Guard
 	// needs both Issuer and Authorize.

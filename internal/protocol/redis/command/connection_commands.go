@@ -199,7 +199,7 @@ func (c *call) checkToken(key, token string, writeReply func(*reply), then func(
 		o := authorizedKey{key: key, token: token}
 		server.authorize(ctx, &o)
 		switch {
-		case user != "" && o.pass.User() != "" && o.pass.User() != user:
+		case user != "" && o.credential.User() != "" && o.credential.User() != user:
 			r.error("WRONGPASS the token names another user than the earlier tokens of this connection")
 			return nil
 		case o.checkErr == nil:
@@ -211,7 +211,7 @@ func (c *call) checkToken(key, token string, writeReply func(*reply), then func(
 			r.errorReply(o.checkErr)
 			return nil
 		}
-		if o.pass.Proof() == message.IdentityProof {
+		if o.credential.Kind == message.ConnectionToken {
 			o.key = identityKey // A connection token counts for all keys.
 		}
 		return func(s *Session) {

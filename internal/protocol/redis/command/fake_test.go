@@ -179,17 +179,17 @@ func newFakeNode() *fakeNode {
 func (f *fakeNode) withTokens(tokens map[string]string) *fakeNode {
 	f.tokens = tokens
 	f.Issuer = &f.removals
-	f.Authorize = func(_ context.Context, key, token string) (message.VerifiedToken, error) {
+	f.Authorize = func(_ context.Context, key, token string) (message.Credential, error) {
 		f.authorizeCalls++
 		switch {
 		case f.authorizeErr != nil:
-			return message.VerifiedToken{}, f.authorizeErr
+			return message.Credential{}, f.authorizeErr
 		case f.tokens[key] == "":
-			return message.VerifiedToken{}, message.ErrUnknownKey
+			return message.Credential{}, message.ErrUnknownKey
 		case f.tokens[key] != token:
-			return message.VerifiedToken{}, message.ErrToken
+			return message.Credential{}, message.ErrToken
 		}
-		return message.VerifiedToken{Hash: [32]byte{7: 42}, RecheckIn: f.tokenLifetime}, nil
+		return message.Credential{Kind: message.RegisteredToken, Hash: [32]byte{7: 42}, RecheckIn: f.tokenLifetime}, nil
 	}
 	return f
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"gopush/internal/access/auth"
 	"gopush/internal/access/quota"
 	"gopush/internal/base/fair"
 	"gopush/internal/feature/usergroups"
@@ -161,8 +160,8 @@ func (c *call) findOwner() quota.Owner {
 		return quota.Owner{User: user}
 	}
 	if first, end, _ := c.command.keyRange(c.args); first < end && len(c.session.keyring()) > 0 {
-		if o := c.session.keyring().entry(string(c.args[first])); o != nil && auth.IsRegistered(o.pass) {
-			return quota.Owner{Token: o.pass.Tag()}
+		if o := c.session.keyring().entry(string(c.args[first])); o != nil && o.credential.IsRegistered() {
+			return quota.Owner{Token: o.credential.Tag()}
 		}
 	}
 	if c.peer == nil {

@@ -11,7 +11,7 @@ import (
 // Receipts keeps the positions of devices. *positions.Service implements it, and documents the
 // methods. They do not block.
 type Receipts interface {
-	HolderOf(user string, pass message.VerifiedToken, device string) (message.Holder, error)
+	HolderOf(user string, credential message.Credential, device string) (message.Holder, error)
 	Confirm(key string, h message.Holder, id int64)
 	Hold(key, user string) (release func())
 }
@@ -23,11 +23,11 @@ func (c *call) holderOf(g *groupRef) (h message.Holder, ok bool) {
 	if receipts == nil || len(c.session.keyring()) == 0 {
 		return h, false
 	}
-	var pass message.VerifiedToken
+	var credential message.Credential
 	if o := c.session.keyring().entry(g.key); o != nil {
-		pass = o.pass
+		credential = o.credential
 	}
-	h, err := receipts.HolderOf(c.session.Identity().User, pass, usergroups.DeviceOf(g.group))
+	h, err := receipts.HolderOf(c.session.Identity().User, credential, usergroups.DeviceOf(g.group))
 	return h, err == nil
 }
 

@@ -13,7 +13,7 @@ import (
 // fakeReceipts records the confirmed IDs. Every client is the user "ann".
 type fakeReceipts struct{ confirmed []string }
 
-func (*fakeReceipts) HolderOf(_ string, _ message.VerifiedToken, device string) (message.Holder, error) {
+func (*fakeReceipts) HolderOf(_ string, _ message.Credential, device string) (message.Holder, error) {
 	return message.Holder{User: "ann", Device: device}, nil
 }
 

@@ -20,12 +20,8 @@ type keyring []authorizedKey
 // authorizedKey is a key that a session may read.
 type authorizedKey struct {
 	key, token string
-	pass       message.VerifiedToken
-	// recheckAt is when the token must be checked again at the latest, for example because it
-	// expires. It is zero if the token sets no such time.
-	recheckAt time.Time
-	lastCheck tokenCheck
-	askedAt   grant.Stamp // when the subscribe hook was asked about the key
+	credential message.Credential // its RecheckIn counts from lastCheck.at
+	lastCheck  tokenCheck
 	// checkErr is the error of the token's last check. The next command that uses the key replies
 	// with this error and clears it.
 	checkErr error
@@ -34,9 +30,14 @@ type authorizedKey struct {
 	isUnverified bool
 }
 
-// tokenCheck records when a token was last found valid.
+// request returns a request that needs no rights, and so only asks whether o is still valid.
+func (o *authorizedKey) request() grant.Request {
+	return grant.NewRequest(o.credential, o.key, 0, o.lastCheck.since)
+}
+
+// tokenCheck records when a token was last found valid, or when the subscribe hook was asked.
 type tokenCheck struct {
-	at    time.Time
+	at    time.Time   // taken after the check
 	since grant.Stamp // taken before the check
 }
 
@@ -127,20 +128,16 @@ func (c *call) checkEntry(o *authorizedKey, stale *[]authorizedKey) bool {
 		o.checkErr = nil
 		return false
 	case o.isFromBackend():
-		answer := grant.Claim{Key: o.key, Pass: o.pass, User: c.session.Identity().User, Since: o.askedAt}
+		answer := o.request()
+		answer.User = c.session.Identity().User
 		if _, err := c.server.cfg.Issuer.Grant(answer); err != nil {
-			o.pass, o.isUnverified = message.VerifiedToken{}, true // The backend is asked again.
-			o.lastCheck, o.recheckAt = c.server.newTokenCheck(), time.Time{}
+			o.credential, o.isUnverified = message.Credential{}, true // The backend is asked again.
+			o.lastCheck = tokenCheck{at: c.server.cfg.Now(), since: c.server.cfg.Issuer.Stamp()}
 		}
 	case c.server.needsRecheck(o):
 		*stale = append(*stale, *o)
 	}
 	return true
-}
-
-// newTokenCheck describes a check that begins now.
-func (s *Server) newTokenCheck() tokenCheck {
-	return tokenCheck{at: s.cfg.Now(), since: s.cfg.Issuer.Stamp()}
 }
 
 // noPermissionText returns the error text for a key for which the session has no valid token.
@@ -153,10 +150,11 @@ func (c *call) noPermissionText() string {
 
 // needsRecheck reports whether o.token must be checked again before a command uses o.key.
 func (s *Server) needsRecheck(o *authorizedKey) bool {
-	if s.cfg.Now().Sub(o.lastCheck.at) >= tokenCheckLifetime || s.isRecheckDue(o) {
+	trustedFor := min(cmp.Or(o.credential.RecheckIn, tokenCheckLifetime), tokenCheckLifetime)
+	if s.cfg.Now().Sub(o.lastCheck.at) >= trustedFor {
 		return true
 	}
-	return authority.MayBeRevoked(s.cfg.Issuer, grant.Claim{Key: o.key, Pass: o.pass, Since: o.lastCheck.since})
+	return authority.MayBeRevoked(s.cfg.Issuer, o.request())
 }
 
 // scheduleTokenCheck schedules a step of the kind Check that verifies the tokens of the given keys
@@ -175,10 +173,10 @@ func (c *call) scheduleTokenCheck(stale []authorizedKey) {
 
 // authorize checks the token of o and stores the result in o.
 func (s *Server) authorize(ctx context.Context, o *authorizedKey) {
-	o.lastCheck = s.newTokenCheck()
-	o.pass, o.checkErr = s.cfg.Authorize(ctx, o.key, o.token)
-	o.isUnverified = s.cfg.Guard != nil && o.checkErr == nil && o.pass == message.VerifiedToken{}
-	s.setRecheckTime(o)
+	o.lastCheck.since = s.cfg.Issuer.Stamp()
+	o.credential, o.checkErr = s.cfg.Authorize(ctx, o.key, o.token)
+	o.isUnverified = s.cfg.Guard != nil && o.checkErr == nil && o.credential == message.Credential{}
+	o.lastCheck.at = s.cfg.Now()
 }
 
 // applyTokenChecks applies the results of call.scheduleTokenCheck to the session's keyring.
@@ -203,12 +201,12 @@ func isTokenRefused(err error) bool {
 	return errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey)
 }
 
-// Tag returns a short fingerprint (message.VerifiedToken.Tag) of the token that the client sent for
+// Tag returns a short fingerprint (message.Credential.Tag) of the token that the client sent for
 // key, or 0 if the client sent no token for that key.
 func (s *Session) Tag(key string) uint64 {
 	ring := s.keyring()
 	if at, found := ring.find(key); found {
-		return ring[at].pass.Tag()
+		return ring[at].credential.Tag()
 	}
 	return 0
 }
@@ -223,24 +221,11 @@ func (s *Session) keyring() keyring {
 	return s.extra.keyring
 }
 
-// currentPass returns o.pass, with the time that is left until its next check.
-func (s *Server) currentPass(o *authorizedKey) message.VerifiedToken {
-	pass := o.pass
-	if !o.recheckAt.IsZero() {
-		pass.RecheckIn = max(o.recheckAt.Sub(s.cfg.Now()), 1)
+// currentCredential returns o.credential, with the time that is left until its next check.
+func (s *Server) currentCredential(o *authorizedKey) message.Credential {
+	credential := o.credential
+	if credential.RecheckIn > 0 {
+		credential.RecheckIn = max(credential.RecheckIn-s.cfg.Now().Sub(o.lastCheck.at), 1)
 	}
-	return pass
-}
-
-// setRecheckTime sets o.recheckAt, the time at which o.token must be checked again, from the result
-// of the token's last check.
-func (s *Server) setRecheckTime(o *authorizedKey) {
-	o.recheckAt = time.Time{}
-	if o.pass.RecheckIn > 0 {
-		o.recheckAt = s.cfg.Now().Add(o.pass.RecheckIn)
-	}
-}
-
-func (s *Server) isRecheckDue(o *authorizedKey) bool {
-	return !o.recheckAt.IsZero() && !s.cfg.Now().Before(o.recheckAt)
+	return credential
 }

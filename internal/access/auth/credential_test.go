@@ -26,8 +26,8 @@ func TestSubscriptionTokenIsValidForItsKeyOnly(t *testing.T) {
 	wantCheck(t, tokens, "k", signHMAC(t, `{"sub":"42","channels":["k"]}`), message.ErrToken)
 	wantCheck(t, tokens, "k", signHMAC(t, `{"channel":"k","exp":1}`), auth.ErrExpired)
 	wantCheck(t, tokens, "k", token+"0", message.ErrToken)
-	if pass, err := tokens.Admit(t.Context(), "k", token); err != nil || pass.Tag() == 0 || pass.RecheckIn != 0 {
-		t.Errorf("Admit = %+v, %v, want a pass that needs no further check", pass, err)
+	if credential, err := tokens.Admit(t.Context(), "k", token); err != nil || credential.Tag() == 0 || credential.RecheckIn != 0 {
+		t.Errorf("Admit = %+v, %v, want a credential that needs no further check", credential, err)
 	}
 	if n := s.writeCount(); n != 0 {
 		t.Errorf("%d writes for JWTs, want none", n)
@@ -61,19 +61,19 @@ func TestConnectionEndsWhenJWTExpires(t *testing.T) {
 	token := signHMAC(t, `{"channel":"k","exp":1767229200}`)
 	s.readErr = message.ErrUnavailable // A JWT must not need the store.
 	conn := connect(t, tokens, c, token)
-	if got := conn.pass.RecheckIn; got != time.Hour {
+	if got := conn.credential.RecheckIn; got != time.Hour {
 		t.Errorf("the token is checked again after %v, want its lifetime, 1h", got)
 	}
 	c.advance(10 * time.Minute)
-	pass, err := tokens.Extend(t.Context(), "k", conn.pass, 0)
-	if err != nil || pass.RecheckIn != 50*time.Minute || pass.Hash != conn.pass.Hash {
-		t.Errorf("Extend after 10 minutes = %+v, %v, want the same pass for 50 minutes", pass, err)
+	credential, err := tokens.Extend(t.Context(), "k", conn.credential, 0)
+	if err != nil || credential.RecheckIn != 50*time.Minute || credential.Hash != conn.credential.Hash {
+		t.Errorf("Extend after 10 minutes = %+v, %v, want the same credential for 50 minutes", credential, err)
 	}
-	conn.pass = pass
+	conn.credential = credential
 	if got := conn.runUntilClosed(time.Minute, 1000); got != 50*time.Minute {
 		t.Errorf("the connection ended %v later, want 50m", got)
 	}
-	if _, err := tokens.Extend(t.Context(), "k", pass, 0); !errors.Is(err, auth.ErrExpired) {
+	if _, err := tokens.Extend(t.Context(), "k", credential, 0); !errors.Is(err, auth.ErrExpired) {
 		t.Errorf("Extend of an expired JWT = %v, want ErrExpired", err)
 	}
 }
@@ -87,14 +87,11 @@ func TestJWTsWithoutRegisteredTokens(t *testing.T) {
 			t.Errorf("Admit(%q) = %v, want ErrToken", token, err)
 		}
 	}
-	pass, err := j.Admit(t.Context(), "k", signHMAC(t, `{"channel":"k","exp":1767229200}`))
+	credential, err := j.Admit(t.Context(), "k", signHMAC(t, `{"channel":"k","exp":1767229200}`))
 	if err != nil {
 		t.Fatalf("Admit: %v", err)
 	}
-	if _, err := j.Extend(t.Context(), "k", pass, 0); err != nil {
-		t.Errorf("Extend: %v", err)
-	}
-	if _, err := j.Extend(t.Context(), "k", message.VerifiedToken{Hash: [32]byte{1}}, 0); !errors.Is(err, message.ErrToken) {
-		t.Errorf("Extend of another token's pass = %v, want ErrToken", err)
+	if _, err := j.Confirm(credential); err != nil {
+		t.Errorf("Confirm: %v", err)
 	}
 }

@@ -1,0 +1,120 @@
+package auth
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// Admit checks that token is a valid subscription token for key. It returns the same errors as
+// Connection. It does not check the token's user; the protocol may do that.
+func (j *JWT) Admit(ctx context.Context, key, token string) (message.Credential, error) {
+	switch {
+	case token == "":
+		return message.Credential{}, message.ErrToken
+	case !j.Enabled():
+		return message.Credential{}, withDetail(ErrNoKey, "jwt.hmac_secret, jwt.public_key and jwt.jwks_url are not set")
+	}
+	s, err := j.Subscription(ctx, token)
+	switch {
+	case err != nil:
+		return message.Credential{}, err
+	case s.Key != key:
+		return message.Credential{}, withDetail(ErrOtherKey, "its claim channel is %q", s.Key)
+	}
+
+	credential := j.newCredential(message.KeyJWT, s.Signer, s.Expires)
+	credential.Hash = sha256.Sum256([]byte(token))
+	if s.User != "" || s.Info != nil {
+		credential.Bearer = &message.Bearer{Identity: message.Identity{User: s.User, IssuedAt: s.IssuedAt}, KeyInfo: string(s.Info)}
+	}
+	return credential, nil
+}
+
+// OnlyBearer reduces a result of JWT.Admit to what it says about the client. The new credential
+// gives no access and does not expire, but Confirm refuses it when its signing key is withdrawn.
+func OnlyBearer(c message.Credential) message.Credential {
+	if c.Bearer == nil {
+		return message.Credential{}
+	}
+	return message.Credential{Signer: c.Signer, Bearer: c.Bearer}
+}
+
+// ConnectionCredential returns the credential of a client that is known from a connection token or
+// from the connect hook.
+func (j *JWT) ConnectionCredential(c *Connection) message.Credential {
+	credential := j.newCredential(message.ConnectionToken, c.Signer, c.Expires)
+	credential.Bearer = &message.Bearer{Identity: c.Identity(), Keys: c.Channels, Meta: string(c.Meta)}
+	return credential
+}
+
+// AnswerCredential returns the credential of a client that the subscribe hook has admitted until
+// the given time, or without a limit if that time is zero. The result ends no later than the
+// credential that the client has sent, which may be the zero value.
+func (j *JWT) AnswerCredential(sent message.Credential, expires time.Time) message.Credential {
+	kind := message.HookAnswer
+	if sent.Kind == message.NoCredential || sent.Kind == message.BareHookAnswer {
+		kind = message.BareHookAnswer
+	}
+
+	sentEndsFirst := sent.Expires != 0 && (expires.IsZero() || sent.Expires <= expires.Unix())
+	if sentEndsFirst {
+		expires = time.Unix(sent.Expires, 0)
+	}
+
+	credential := j.newCredential(kind, sent.Signer, expires)
+	credential.Bearer = sent.Bearer
+	return credential
+}
+
+// newCredential returns a credential that is checked again when it expires. The zero time means
+// that it never expires.
+func (j *JWT) newCredential(kind message.CredentialKind, signer message.Signer, expires time.Time) message.Credential {
+	c := message.Credential{Kind: kind, Signer: signer}
+	if !expires.IsZero() {
+		c.Expires = max(expires.Unix(), 1)
+		c.RecheckIn = min(max(expires.Sub(j.now()), 1), MaxLifetime)
+	}
+	return c
+}
+
+// Confirm checks the expiry and the signer of c again, and updates the time until its next check.
+// It fails with ErrExpired or ErrWithdrawn. It does not block, so it returns a registered token
+// unchanged.
+func (j *JWT) Confirm(c message.Credential) (message.Credential, error) {
+	if c.Expires != 0 {
+		left := time.Unix(c.Expires, 0).Sub(j.now())
+		if left <= 0 {
+			return message.Credential{}, ErrExpired
+		}
+		c.RecheckIn = min(c.RecheckIn, left)
+	}
+
+	if j.IsWithdrawn(c.Signer) {
+		return message.Credential{}, ErrWithdrawn
+	}
+	return c, nil
+}
+
+// AcceptJWTs makes t accept the subscription tokens that j verifies, in addition to registered
+// tokens. It must be called before t is used. Revoke does not apply to JWTs.
+func (t *Tokens) AcceptJWTs(j *JWT) { t.jwt = j }
+
+// admitJWT checks a token that looks like a JWT. If the token is not a valid JWT, admitJWT also
+// looks it up in the store, because operators can register any text as a token.
+func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.Credential, error) {
+	credential, err := t.jwt.Admit(ctx, key, token)
+	if err == nil || len(token) > MaxTokenBytes {
+		return credential, err
+	}
+	registered, other := t.admitRegistered(ctx, key, token)
+	isUnknown := errors.Is(other, message.ErrToken) && !errors.Is(other, ErrExpired) || errors.Is(other, message.ErrUnknownKey)
+	if _, isJWT := t.jwt.Peek(token); isUnknown && (isJWT || t.jwt.Enabled()) {
+		// The JWT check explains the refusal better than the store does.
+		return message.Credential{}, err
+	}
+	return registered, other
+}
