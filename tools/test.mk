@@ -16,7 +16,7 @@ test-all: ## Run all tests but the repetitions, and install Redis, PostgreSQL an
 test-all: STEPS := $(ALL_STEPS)
 
 check-release: ## Run the linters and all tests, with the repetitions, the other systems and the newest Go (needs root on Debian 12)
-check-release: STEPS := lint stage-lint-systems $(ALL_STEPS) test-portable test-new-go
+check-release: STEPS := lint stage-lint-systems $(ALL_STEPS) stage-simulate-twice test-portable test-new-go
 
 race: ## Run all tests with the race detector, including those that start servers (about 30 minutes)
 race: STEPS := build stage-deps test-faults test-tools race-all race-shortened
@@ -26,7 +26,7 @@ race: STEPS := build stage-deps test-faults test-tools race-all race-shortened
 WITHIN := $(if $(filter command,$(origin PKG)),$(PKG),./...)
 OMITTED_STEPS :=
 ifneq ($(WITHIN),./...)
-OMITTED_STEPS := lint stage-lint-systems test-faults test-tools
+OMITTED_STEPS := lint stage-lint-systems stage-simulate-twice test-faults test-tools
 endif
 CHOSEN_STEPS = $(if $(filter command,$(origin STEPS)),$(STEPS),$(filter-out $(OMITTED_STEPS),$(STEPS)))
 

@@ -16,8 +16,8 @@ type Machine struct {
 	Listen func(ctx context.Context, network, addr string) (net.Listener, error)
 	// Dial connects to another node.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Store is used instead of the shared store that the settings name.
-	Store store.Shared
+	// Store is used instead of the store that the settings name.
+	Store store.Backend
 	// Now is the clock for message IDs and expiry times.
 	Now func() time.Time
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/node"
+	"gopush/internal/store"
 	"gopush/test/simulation/kernel"
 	"gopush/test/simulation/network"
 	"gopush/test/simulation/trace"
@@ -84,7 +85,7 @@ func (c *cluster) runNode(ctx context.Context, p *process) error {
 		Machine: node.Machine{
 			Listen: p.endpoint.Listen,
 			Dial:   p.endpoint.Dial,
-			Store:  c.world.database.Connect(p.endpoint),
+			Store:  c.openStore(p),
 			Now:    func() time.Time { return time.Now().Add(offset) },
 		},
 	}
@@ -97,6 +98,13 @@ func (c *cluster) runNode(ctx context.Context, p *process) error {
 		p.hasStarted = true
 	}()
 	return n.Run(ctx)
+}
+
+func (c *cluster) openStore(p *process) store.Backend {
+	if c.world.scenario.setup == local {
+		return c.world.database.OpenLocal(p.host)
+	}
+	return c.world.database.Connect(p.endpoint)
 }
 
 func (c *cluster) kill(p *process) {

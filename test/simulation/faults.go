@@ -51,6 +51,7 @@ type incident struct {
 
 var (
 	crashFault    = fault{"crash", ends, crash}
+	freezeFault   = fault{"freeze", survives, freeze}
 	restartFault  = fault{"restart", ends, restart}
 	restartFaults = []fault{crashFault, restartFault, {"power failure", ends, cutPower}}
 	replacement   = fault{"deploy", ends, replace}
@@ -68,7 +69,7 @@ var (
 	}
 
 	// absences take a node out of the cluster, to which it returns with its memory.
-	absences = []fault{{"freeze", survives, freeze}, {"isolation", survives, isolate}}
+	absences = []fault{freezeFault, {"isolation", survives, isolate}}
 
 	storeFaults = []fault{
 		{"store cut", survives, func(i incident) { i.disturb(network.Drop, i.victim.host, network.Store) }},
@@ -87,6 +88,8 @@ var (
 func (s Setup) faults() []fault {
 	common := slices.Concat(restartFaults, absences, storeFaults)
 	switch s {
+	case local:
+		return slices.Concat(restartFaults, []fault{freezeFault})
 	case deploy:
 		return append(common, replacement)
 	case staticList:
@@ -195,7 +198,7 @@ func (i incident) kill() {
 // startAgain starts the victim again. It may leave that until the round's checks are over, because
 // keys that move back are read from the store, which would hide a message that waits.
 func (i incident) startAgain() {
-	hasOthers := i.scenario.setup != deploy && len(i.cluster.staying()) > 0
+	hasOthers := i.scenario.setup.isCluster() && len(i.cluster.staying()) > 0
 	if hasOthers && i.stopped == nil && (i.hasSingleFault || kernel.OneIn(6)) {
 		i.trace.Printf(trace.Cluster, "%v stays down", i.victim)
 		i.stopped = i.victim

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,14 +21,18 @@ const maxAttempts = 30
 
 // A key has subscribers, and a backend that pushes to it. It is used for one round.
 type key struct {
-	world       *world
-	name        string
-	ledger      ledger.Key
-	subscribers []*subscriber
-	stored      []*ledger.Push // in the order of the store
-	isMailbox   bool           // all its clients are offline during the faults
-	traps       *traps
+	world        *world
+	name         string
+	ledger       ledger.Key
+	subscribers  []*subscriber
+	stored       []*ledger.Push // those that the store still has, in its order
+	isMailbox    bool           // all its clients are offline during the faults
+	isTrimmed    bool           // its namespace keeps only a few messages
+	hasDeletions bool
+	traps        *traps
 }
+
+func (k *key) hasLongBacklogs() bool { return strings.HasPrefix(k.name, longPrefix) }
 
 func (k *key) tracef(format string, args ...any) { k.world.trace.Printf(k.name, format, args...) }
 
@@ -65,6 +70,15 @@ func (k *key) flood() {
 		wg.Go(func() { k.pushWith(sending{attempts: 1, padding: 30 << 10}) })
 	}
 	wg.Wait()
+}
+
+// deleteNewest deletes the newest stored message through the node, which may be nil. The key's last
+// ID then belongs to no message.
+func (k *key) deleteNewest(node *process) {
+	if len(k.stored) > 0 {
+		id := k.stored[len(k.stored)-1].StoredIDs[0]
+		k.ask(request{line: "DELETE /v1/keys/" + k.name + "/messages?id=" + message.FormatID(id), node: node})
+	}
 }
 
 // schedule schedules a push, and may cancel it at about its time.

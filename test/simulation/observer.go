@@ -3,6 +3,7 @@ package simulation
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"gopush/internal/store"
 	"gopush/test/simulation/client"
 	"gopush/test/simulation/database"
+	"gopush/test/simulation/ledger"
 	"gopush/test/simulation/network"
 	"gopush/test/simulation/trace"
 )
@@ -66,9 +68,23 @@ func (o *storeObserver) OnAppend(from network.Host, e store.Entry, err error) {
 	p.StoredIDs = append(p.StoredIDs, e.ID)
 	k.stored = append(k.stored, p)
 	if e.MaxStored > 0 && len(k.stored) > e.MaxStored {
-		k.stored[len(k.stored)-e.MaxStored-1].IsTrimmed = true
+		k.stored[0].IsTrimmed = true
+		k.stored = k.stored[1:]
 	}
 	o.world.exception.noteStored(from, p)
+}
+
+func (o *storeObserver) OnDelete(key string, id int64) {
+	k := o.keys[key]
+	if k == nil {
+		return
+	}
+
+	k.tracef("store: %d is deleted", id)
+	o.world.counts.deletions++
+	i := slices.IndexFunc(k.stored, func(p *ledger.Push) bool { return slices.Contains(p.StoredIDs, id) })
+	k.stored[i].IsTrimmed = true
+	k.stored = slices.Delete(k.stored, i, i+1)
 }
 
 // OnItem checks the position of a device, whose format is described in package positions.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -44,10 +45,10 @@ func (w *world) playRound(number int) {
 	}
 
 	r := &round{world: w, mixedKeys: kernel.Pick(1, 3, 10)}
-	r.hasSingleFault = w.scenario.setup != deploy && !w.scenario.hasSafetyNet && kernel.OneIn(3)
+	r.hasSingleFault = w.scenario.setup.isCluster() && !w.scenario.hasSafetyNet && kernel.OneIn(3)
 	r.startEarlyFault()
 	for i := range keysPerRound {
-		r.startKey(fmt.Sprintf("%sr%dk%02d", kernel.Pick("", "", "", roomPrefix, shortPrefix), number, i))
+		r.startKey(fmt.Sprintf("%sr%dk%02d", kernel.Pick("", "", "", "", roomPrefix, shortPrefix, longPrefix), number, i))
 	}
 	for i := range appsPerRound {
 		r.startApp(fmt.Sprintf("r%dapp%d", number, i))
@@ -184,6 +185,8 @@ func (b burst) await() {
 // startKey starts the clients and the backends of a new key.
 func (r *round) startKey(name string) {
 	k := &key{world: r.world, name: name, isMailbox: kernel.OneIn(3)}
+	k.isTrimmed = strings.HasPrefix(name, shortPrefix) || k.hasLongBacklogs()
+	k.hasDeletions = kernel.OneIn(6)
 	k.traps = r.setTraps(k)
 	r.keys = append(r.keys, k)
 	r.observer.keys[name] = k
@@ -199,6 +202,9 @@ func (r *round) startKey(name string) {
 	}
 	if k.isMailbox || kernel.OneIn(2) {
 		r.active.Go(func() { k.push(maxAttempts) }) // The owner now caches the key.
+	}
+	if k.hasLongBacklogs() {
+		r.active.Go(k.flood)
 	}
 	r.startPushes(k, b)
 }
@@ -218,6 +224,14 @@ func (r *round) startPushes(k *key, b burst) {
 					k.push(kernel.Pick(1, maxAttempts, maxAttempts))
 				}
 			}
+		})
+	}
+
+	if k.hasDeletions {
+		r.active.Go(func() {
+			b.await()
+			time.Sleep(kernel.Pick(0, b.spread, 3*b.spread)) // Often, no further push follows.
+			k.deleteNewest(nil)
 		})
 	}
 

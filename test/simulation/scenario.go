@@ -18,7 +18,10 @@ const (
 	storeRegistry Setup = "store"
 	staticList    Setup = "static"
 	deploy        Setup = "deploy" // one node without a cluster, which its successor overlaps
+	local         Setup = "local"  // one node with a store of its own, as with the default settings
 )
+
+func (s Setup) isCluster() bool { return s == storeRegistry || s == staticList }
 
 const (
 	publicPort = 1 + iota
@@ -31,8 +34,10 @@ const (
 
 	roomPrefix  = "room:"  // These keys have presence.
 	shortPrefix = "short:" // These keys keep two messages, so their clients meet real gaps.
+	longPrefix  = "long:"  // These keys lose messages too, but their backlogs can have several pages.
 	namespaces  = `[{"prefix":"room:","subscribe":"everybody","presence":"everybody"},
-		{"prefix":"short:","subscribe":"everybody","max_stored":2}]`
+		{"prefix":"short:","subscribe":"everybody","max_stored":2},
+		{"prefix":"long:","subscribe":"everybody","max_stored":8}]`
 )
 
 // A scenario has the choices that hold for a whole run.
@@ -48,7 +53,7 @@ type scenario struct {
 
 func chooseScenario(o Options) (scenario, error) {
 	s := scenario{
-		setup:        cmp.Or(o.Setup, kernel.Pick(storeRegistry, storeRegistry, staticList, deploy)),
+		setup:        cmp.Or(o.Setup, kernel.Pick(storeRegistry, storeRegistry, staticList, deploy, local)),
 		nodes:        kernel.Pick(2, 2, 3, 3, 3, 3, 4, 5),
 		latency:      kernel.Between(100*time.Microsecond, 20*time.Millisecond),
 		skew:         kernel.Pick(0, 20*time.Millisecond, 900*time.Millisecond),
@@ -58,10 +63,10 @@ func chooseScenario(o Options) (scenario, error) {
 	}
 	switch s.setup {
 	case storeRegistry, staticList:
-	case deploy:
+	case deploy, local:
 		s.nodes = 1
 	default:
-		return s, fmt.Errorf("the setup is %q, want store, static or deploy", s.setup)
+		return s, fmt.Errorf("the setup is %q, want store, static, deploy or local", s.setup)
 	}
 	return s, nil
 }
@@ -80,8 +85,10 @@ func (s scenario) config(name string, h network.Host) (config.Config, error) {
 		"--namespace=" + namespaces,
 		"--jwt.hmac-secret=" + jwtSecret,
 		"--engine=net", "--loops=2", "--records-keep=0s", "--console=off",
+	}
+	if s.setup != local {
 		// The settings must name a shared store, although the node is given the simulated one.
-		"--store=postgres", "--postgres.url=postgres:///none?host=/nonexistent",
+		args = append(args, "--store=postgres", "--postgres.url=postgres:///none?host=/nonexistent")
 	}
 	if s.hasUsers {
 		args = append(args, "--events")

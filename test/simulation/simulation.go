@@ -12,7 +12,7 @@
 //
 //	kernel    processes that can be frozen and killed, and repeatable randomness
 //	network   TCP between hosts
-//	database  the shared store
+//	database  the store, which is shared or local
 //	client    the protocols of subscribers
 //	ledger    the rules for order, duplicates, gaps and receipts
 //	trace     the history that a failure prints
@@ -52,7 +52,7 @@ type world struct {
 	backend   *backend
 	exception *deployException
 
-	counts    struct{ faults, traps, pushes, deliveries, gaps, positions, bans, events, excused, delayed int }
+	counts    struct{ faults, traps, pushes, deletions, deliveries, gaps, positions, bans, events, excused, delayed int }
 	violation error // the first one
 }
 

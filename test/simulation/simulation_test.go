@@ -15,7 +15,7 @@ import (
 // "make simulate ARGS=..." sets these flags.
 var (
 	seed      = flag.Uint64("seed", 1, "the seed")
-	setup     = flag.String("setup", "", "store, static or deploy; by default, the seed chooses")
+	setup     = flag.String("setup", "", "store, static, deploy or local; by default, the seed chooses")
 	safetyNet = flag.String("net", "", "on or off; by default, even seeds have the safety net")
 	echo      = flag.Bool("trace", false, "print the history of all keys, and the logs of the nodes")
 )

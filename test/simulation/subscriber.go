@@ -36,7 +36,7 @@ type subscriber struct {
 // addSubscriber adds a client with a random protocol. It does not connect yet.
 func (k *key) addSubscriber() *subscriber {
 	protocol := kernel.Pick(client.TCP, client.TCP, client.Lines, client.Centrifuge, client.Redis)
-	if protocol == client.Redis && strings.HasPrefix(k.name, shortPrefix) {
+	if protocol == client.Redis && (k.isTrimmed || k.hasDeletions) {
 		protocol = client.TCP
 	}
 	c := &connection{world: k.world, protocol: protocol}
@@ -124,7 +124,11 @@ func (s *subscriber) OnMessage(id int64, number int) {
 func (s *subscriber) OnGap() {
 	s.key.tracef("%s gets a gap notice", s.name)
 	s.key.world.counts.gaps++
-	s.view.ReceiveGap()
+	if s.protocol == client.Centrifuge {
+		s.view.ReceiveGapForBacklog()
+	} else {
+		s.view.ReceiveGap()
+	}
 }
 
 func (s *subscriber) OnPong() {

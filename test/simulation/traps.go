@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"gopush/test/simulation/database"
@@ -13,7 +12,7 @@ import (
 // achieve. So the simulation waits for the moments at which a node's knowledge of a key is about to
 // be outdated, and then makes something else happen to that key:
 //
-//	a call of the store is on its way ──┐     ┌── a push, or a flood of large ones
+//	a call of the store is on its way ──┐     ┌── a push, a flood of large ones, or a deletion
 //	a client has just subscribed ───────┼──>  ├── a client subscribes, or reconnects
 //	a fault of a node begins or ends ───┘     └── the calling node fails
 //
@@ -53,6 +52,9 @@ func (r *round) startAiming() {
 func (r *round) setTraps(k *key) *traps {
 	t := &traps{round: r, key: k, calls: map[database.Step]int{}}
 	t.awaited = kernel.Pick(database.ReadApplied, database.PageApplied, database.PageApplied)
+	if k.hasLongBacklogs() {
+		t.calls[database.PageApplied] = 2 // The key may be trimmed between two pages.
+	}
 	for range kernel.Pick(0, 0, 0, 1, 2, 3) {
 		if kernel.OneIn(7) {
 			t.subscriptions++
@@ -184,10 +186,10 @@ func (t *traps) act(node *process) {
 		go s.stayOnline()
 	case n == 6:
 		kernel.Pick(k.subscribers...).hangUp()
-	// After a gap notice, Centrifuge reports no further gap in the same backlog. The ledger does not
-	// know that rule, so keys with gaps get no long backlogs.
-	case n == 7 && !strings.HasPrefix(k.name, shortPrefix):
+	case n == 7, n > 9 && k.hasLongBacklogs():
 		k.flood()
+	case n > 8 && k.hasDeletions:
+		k.deleteNewest(node)
 	default:
 		k.pushWith(sending{attempts: kernel.Pick(1, maxAttempts), node: node})
 	}

@@ -111,6 +111,13 @@ func (c *conn) SkipReplaced(ctx context.Context, key string, ids []int64) ([]int
 	})
 }
 
+func (c *conn) DeleteVersions(ctx context.Context, key string, ids []int64, byAnyID bool) ([]store.Version, error) {
+	ids = slices.Clone(ids)
+	return call(ctx, c, keyWrite, func(ctx context.Context) ([]store.Version, error) {
+		return c.server.deleteVersions(ctx, key, ids, byAnyID)
+	})
+}
+
 func (c *conn) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
 	return call(ctx, c, keyWrite, func(ctx context.Context) (int, error) {
 		return c.Shared.Trim(ctx, key, keep, minID)

@@ -133,20 +133,21 @@ func (c *conn) stall(k kind) {
 	}
 }
 
-// hold pauses a call at the step, until the observer has released all its keys.
+// hold is like holdKeys, for the keys of the queries.
 func hold[Q any](c *conn, step Step, queries []Q, keyOf func(Q) string) {
-	var releases []<-chan time.Time
-	for _, q := range queries {
-		if release := c.server.observer.Hold(c.host, keyOf(q), step); release != nil {
-			releases = append(releases, release)
-		}
-	}
-	for _, release := range releases {
-		<-release
-	}
+	c.holdKeys(step, keysOf(queries, keyOf)...)
 }
 
-// holdKeys is like hold, for a call whose queries are keys.
+func keysOf[Q any](queries []Q, keyOf func(Q) string) (keys []string) {
+	for _, q := range queries {
+		keys = append(keys, keyOf(q))
+	}
+	return keys
+}
+
+// holdKeys pauses a call at the step, until the observer has released all its keys.
 func (c *conn) holdKeys(step Step, keys ...string) {
-	hold(c, step, keys, func(key string) string { return key })
+	for _, release := range c.server.holds(c.host, step, keys) {
+		<-release
+	}
 }

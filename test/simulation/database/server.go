@@ -1,6 +1,6 @@
 // Package database simulates a shared store: the memory store, which nodes call over the simulated
 // network. Calls can be slow, fail, or take effect long after their caller has given up. The store
-// never loses data.
+// never loses data. A single node can instead use the same data as its local store.
 package database
 
 import (
@@ -19,6 +19,8 @@ import (
 type Observer interface {
 	// OnAppend reports the result of an entry.
 	OnAppend(from network.Host, e store.Entry, err error)
+	// OnDelete reports that a message has been deleted.
+	OnDelete(key string, id int64)
 	// OnRead reports that the named call has returned the last ID of a key.
 	OnRead(from network.Host, call, key string, last int64, err error)
 	// OnItem reports a write of an item.
@@ -75,6 +77,24 @@ func (s *Server) append(ctx context.Context, from network.Host, entries []store.
 		s.observer.OnAppend(from, e, errs[i])
 	}
 	return errs
+}
+
+func (s *Server) deleteVersions(ctx context.Context, key string, ids []int64, byAnyID bool) ([]store.Version, error) {
+	deleted, err := s.data.DeleteVersions(ctx, key, ids, byAnyID)
+	for _, v := range deleted {
+		s.observer.OnDelete(key, v.ID)
+	}
+	return deleted, err
+}
+
+// holds returns the channels for which a call for the keys must wait at the step.
+func (s *Server) holds(from network.Host, step Step, keys []string) (releases []<-chan time.Time) {
+	for _, key := range keys {
+		if release := s.observer.Hold(from, key, step); release != nil {
+			releases = append(releases, release)
+		}
+	}
+	return releases
 }
 
 // leases has the data of store.Leases, which the memory store lacks.

@@ -69,6 +69,14 @@ func After(d time.Duration, f func()) *time.Timer {
 	return time.AfterFunc(d, f)
 }
 
+// Outside calls f outside the caller's process, so that no fault interrupts f or the goroutines that
+// it starts.
+func Outside(f func()) {
+	process := goRuntime().SwapProcess(nil)
+	defer goRuntime().SwapProcess(process)
+	f()
+}
+
 // A Process is a group of goroutines.
 type Process struct {
 	// Jitter imitates a busy machine: one in so many steps of a goroutine is delayed by up to 20

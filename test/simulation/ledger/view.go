@@ -27,7 +27,10 @@ type delivery struct {
 
 // A gap is a gap notice. It covers the trimmed messages between the delivery before it and the
 // next delivery of a stored message, if their pushes had begun.
-type gap struct{ deliveries, pushes int }
+type gap struct {
+	deliveries, pushes int
+	isForBacklog       bool // it also covers such messages after that next delivery
+}
 
 // NewView adds the view of a client that has not subscribed yet.
 func (k *Key) NewView(client string) *View {
@@ -48,7 +51,16 @@ func (v *View) Receive(id int64, number int) {
 }
 
 // ReceiveGap records a gap notice.
-func (v *View) ReceiveGap() { v.gaps = append(v.gaps, gap{len(v.deliveries), len(v.key.Pushes)}) }
+func (v *View) ReceiveGap() {
+	v.gaps = append(v.gaps, gap{deliveries: len(v.deliveries), pushes: len(v.key.Pushes)})
+}
+
+// ReceiveGapForBacklog records a gap notice that stands for all gaps among the messages so far. A
+// Centrifuge client gets such a notice when it subscribes, and then reloads its state.
+func (v *View) ReceiveGapForBacklog() {
+	v.ReceiveGap()
+	v.gaps[len(v.gaps)-1].isForBacklog = true
+}
 
 // Has reports whether the client has received p.
 func (v *View) Has(p *Push) bool {
@@ -78,7 +90,10 @@ func (v *View) findMissing(p *Push) (place int, isMissing bool) {
 
 	isOwed := p.Number >= v.firstOwed || place > 0
 	isReported := p.IsTrimmed && slices.ContainsFunc(v.gaps, func(g gap) bool {
-		return p.Number < g.pushes && g.deliveries <= place && !slices.ContainsFunc(v.deliveries[g.deliveries:place], v.isStored)
+		if p.Number >= g.pushes || g.deliveries > place {
+			return false
+		}
+		return g.isForBacklog || !slices.ContainsFunc(v.deliveries[g.deliveries:place], v.isStored)
 	})
 	return place, isOwed && !isReported
 }

@@ -25,6 +25,7 @@ func main() {
 	flag.Uint64Var(&s.maxSeeds, "seeds", 0, "the number of seeds; 0 means no limit")
 	flag.DurationVar(&s.maxCPU, "cpu", 10*time.Minute, "begin no further seed after this much CPU time")
 	flag.IntVar(&s.jobs, "jobs", 0, "how many seeds run at once; 0 means one for each core")
+	flag.BoolVar(&s.runsTwice, "twice", false, "run each seed twice, and fail unless both runs have the same trace")
 	flag.Parse()
 	s.args = flag.Args()
 	if s.jobs <= 0 {

@@ -37,7 +37,7 @@ var edits = []edit{
 
 	// The seed determines random numbers, and the order of maps, cases, timers and goroutines.
 	{"runtime/rand.go", "globalRand.state.Init(*seed)", "clear(seed[:]); @"},
-	{"runtime/rand.go", "func rand() uint64 {", "@ if simulation.isRunning && getg().bubble != nil { return simulationRandom() }"},
+	{"runtime/rand.go", "func rand() uint64 {", "@ if simulationDraws() { return simulationRandom() }"},
 	{"runtime/select.go", "cheaprandn(", "randn("},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = rand32()"},
 	{"runtime/proc.go", "randomizeScheduler && next && randn(2) == 0", "simulation.isRunning && next && (gp.bubble == nil || simulationRandom()&1 == 0)"},

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -20,6 +22,7 @@ type search struct {
 	maxSeeds  uint64 // 0 means no limit
 	maxCPU    time.Duration
 	jobs      int
+	runsTwice bool
 	args      []string // for the simulation
 }
 
@@ -44,7 +47,7 @@ func (s *search) run() error {
 		if hasMore() && started-finished < uint64(s.jobs) {
 			seed := s.first + started
 			started++
-			go func() { outcomes <- s.runSeed(seed) }()
+			go func() { outcomes <- s.trySeed(seed) }()
 			continue
 		}
 
@@ -66,6 +69,23 @@ func (s *search) run() error {
 		return fmt.Errorf("these seeds have failed: %v", failed)
 	}
 	return nil
+}
+
+// trySeed runs a seed once or twice. The output has the checksum of the trace, so it shows whether
+// two runs have taken the same course.
+func (s *search) trySeed(seed uint64) outcome {
+	first := s.runSeed(seed)
+	if !s.runsTwice || first.err != nil {
+		return first
+	}
+
+	second := s.runSeed(seed)
+	second.cpu += first.cpu
+	if !bytes.Equal(first.output, second.output) {
+		second.output = append(first.output, second.output...)
+		second.err = errors.New("its second run has taken another course")
+	}
+	return second
 }
 
 func (s *search) runSeed(seed uint64) outcome {
