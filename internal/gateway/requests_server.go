@@ -108,6 +108,12 @@ func (d Deferred) Finish(f func(Session, *Step)) {
 	})
 }
 
+// HasDeferred reports whether a request that Defer has started is not finished yet.
+func (s Session) HasDeferred() bool {
+	p := s.c.requestState()
+	return p != nil && p.server.deferred > 0
+}
+
 // IsInputHeld reports whether the connection's next request has to wait for requests in progress,
 // or for a later turn. The client may then have sent input that the protocol has not seen yet.
 func (s Session) IsInputHeld() bool {

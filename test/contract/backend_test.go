@@ -174,7 +174,7 @@ func (r *room) credential(kind contract.CredentialKind, f flaw) contract.Credent
 	case contract.UserJWT:
 		cred.UserToken = c.sign(user, secret, f.expires)
 	case contract.RegisteredToken:
-		cred.KeyToken = c.node().RegisterToken(key, fmt.Sprintf(`{"user":%q,"lifetime":%d}`, cred.User, cmp.Or(f.lifetime, time.Hour)/time.Second))
+		cred.KeyToken = c.node().RegisterToken(url.PathEscape(key), fmt.Sprintf(`{"user":%q,"lifetime":%d}`, cred.User, cmp.Or(f.lifetime, time.Hour)/time.Second))
 	case contract.ConnectHook:
 		cred.Cookie = "user=" + cred.User
 		c.site.hooks.set(hookOf(cred), answer)
