@@ -229,6 +229,9 @@ func (s jwtSection) warn(allowsShort bool, add func(setting, text string)) {
 		if isReference(string(secret.secret)) {
 			add(secret.name, publicSecretWarning(secret.name))
 		}
+		if prose.MatchString(string(secret.secret)) {
+			add(secret.name, proseWarning)
+		}
 		if secret.isShort() {
 			add(secret.name, "it has fewer than 16 bytes, so a client with one token can guess it and sign tokens for any user; "+replaceShortAdvice)
 		}

@@ -139,6 +139,8 @@ func TestSuspiciousSecretsAndHostsCauseWarning(t *testing.T) {
 		"GOPUSH_API_KEYS=web:0123456789abcdef # mine":   "api_keys: the secret of web: it has a # behind a space",
 		"GOPUSH_API_KEYS=web:${WEB_KEY_0123456789}":     `api_keys "web": the secret is public`,
 		"GOPUSH_JWT_HMAC_SECRET=$(cat 0123456789abcde)": "jwt.hmac_secret: the secret is public",
+		"GOPUSH_JWT_HMAC_SECRET=create the secrets":     "jwt.hmac_secret: the secret looks like a sentence",
+		"GOPUSH_API_KEYS=web:Set API_KEY in .env":       `api_keys "web": the secret looks like a sentence`,
 		"GOPUSH_JWT_HMAC_SECRET=0123456789$abcdef":      "",
 		"GOPUSH_SLOW_CONSUMERS=ticker/*=latest":         `slow_consumers = "ticker/*": it is for keys that begin so, with a *`,
 		"GOPUSH_SLOW_CONSUMERS=a/=drop, b/ =drop":       `slow_consumers = "b/ ": the prefix of keys: it begins or ends with a space`,

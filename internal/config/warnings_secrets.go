@@ -47,16 +47,26 @@ func (c Config) secretWarnings() (found Mistakes) {
 // textAfterSecret matches the start of a comment or of another API key that follows a secret.
 var textAfterSecret = regexp.MustCompile(`\s#|[,;\s]\s*[\w-]+:`)
 
-// warnOfPublicSecrets adds a warning for each secret that is an unreplaced reference. The node
-// keeps such a secret, because other nodes and programs may have the same text.
+// warnOfPublicSecrets adds a warning for each secret that is an unreplaced reference, and for each
+// API key that is prose. The node keeps such a secret, because other nodes and programs may have the
+// same text.
 func (c Config) warnOfPublicSecrets(add func(setting, text string)) {
 	c.visitTexts(func(name, text string, isSecret bool) {
 		// jwtSection.warn checks the secrets for JWTs, whose files may have changed.
 		if isSecret && isReference(text) && !strings.HasSuffix(name, "hmac_secret") {
 			add(name, publicSecretWarning(name))
 		}
+		if isSecret && strings.HasPrefix(name, "api_keys") && prose.MatchString(text) {
+			add(name, proseWarning)
+		}
 	})
 }
+
+// prose matches a text that begins with three words. Some platforms fill in a variable with the hint
+// that a sample has for it.
+var prose = regexp.MustCompile(`^\pL+[,:]? [\pL_.]+,? [\pL.]`)
+
+const proseWarning = "the secret looks like a sentence, so it may be a hint from a public sample; replace it with the output of openssl rand -hex 32"
 
 // nameReferencesInSecrets adds the probable cause to each mistake in a secret that is an unreplaced
 // reference. Otherwise, a short reference would get only the advice to allow short secrets.

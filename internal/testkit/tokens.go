@@ -11,7 +11,7 @@ import (
 )
 
 // JWTSecret is the HMAC secret with which tests sign valid JWTs.
-const JWTSecret = "a secret of tests for JWTs"
+const JWTSecret = "a-secret-of-tests-for-JWTs"
 
 // SignCentrifuge returns a token for user 42. It is a subscription token for channel or, if channel
 // is "", a connection token. channels lists the server-side subscriptions of a connection token.
@@ -32,7 +32,7 @@ func SignCentrifuge(t *testing.T, secret, channel string, lifetime time.Duration
 }
 
 // OtherSecret is an HMAC secret that no node knows.
-const OtherSecret = "a secret of another backend"
+const OtherSecret = "a-secret-of-another-backend"
 
 // These are the secrets of the test's API keys, named after their rights.
 const (

@@ -16,8 +16,9 @@ services:
     pull_policy: never # The image is your own build.
     environment:
       GOPUSH_CONFIG: /gopush.toml
-      GOPUSH_API_KEYS: backend:${GOPUSH_API_KEY:?create the secrets in .env}
-      GOPUSH_JWT_HMAC_SECRET: ${GOPUSH_JWT_HMAC_SECRET:?create the secrets in .env}
+      # Create both secrets in .env. Write no hint after ":?", because Coolify would use it as the value.
+      GOPUSH_API_KEYS: backend:${GOPUSH_API_KEY:?}
+      GOPUSH_JWT_HMAC_SECRET: ${GOPUSH_JWT_HMAC_SECRET:?}
       GOPUSH_API_KEY: ${GOPUSH_API_KEY} # for the commands that you run in the container
     volumes:
       - ./gopush.toml:/gopush.toml:ro,z

@@ -21,7 +21,7 @@ const (
 
 	apiKey        = "an-api-key-with-all-rights-and-32-bytes"
 	pushKey       = "an-api-key-that-only-pushes-messages"
-	jwtSecret     = "the secret of these tests' JWTs"
+	jwtSecret     = "the-secret-of-the-JWTs-of-these-tests"
 	webhookSecret = "whsec_dGhlIHNlY3JldCBvZiB0aGVzZSB0ZXN0cycgd2ViaG9va3M="
 
 	namespaces = `[

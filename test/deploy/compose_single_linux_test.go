@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -24,7 +25,7 @@ func TestComposeForOneNodeHasTheSettingsOfInit(t *testing.T) {
 	if err := os.CopyFS(app.Dir, os.DirFS("../../packaging/compose-single")); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command(compose, "--project-directory", app.Dir, "config").CombinedOutput(); err == nil || !strings.Contains(string(out), "create the secrets") {
+	if out, err := exec.Command(compose, "--project-directory", app.Dir, "config").CombinedOutput(); err == nil || !strings.Contains(string(out), "required variable GOPUSH_") {
 		t.Errorf("without secrets, Compose prints\n%s\nwant a refusal", out)
 	}
 
@@ -44,6 +45,21 @@ func TestComposeForOneNodeHasTheSettingsOfInit(t *testing.T) {
 	want := developer.Run(testkit.BinaryPath(), "check-config", "--config", "gopush.toml")
 	if diff := cmp.Diff(withoutLocalSettings(want), withoutLocalSettings(got)); diff != "" || !strings.Contains(got, "[[namespace]]") {
 		t.Errorf("the settings differ from those of gopush init:\n%s\n%s", diff, got)
+	}
+}
+
+// Coolify takes the text in ${NAME:?text} for the variable's value, as Compose does with a default.
+func TestComposeFilesSuggestNoSecrets(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("../../packaging/*/compose.yaml")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("found no Compose files: %v", err)
+	}
+	suggestion := regexp.MustCompile(`\$\{\w*(SECRET|KEY|PASSWORD)\w*:?[-?][^}]+\}`)
+	for _, file := range files {
+		if found := suggestion.Find(readFile(t, file)); found != nil {
+			t.Errorf("%s has %s, whose text can become the secret", file, found)
+		}
 	}
 }
 
