@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,6 +14,7 @@ import (
 	"gopush/client"
 	"gopush/internal/base/charset"
 	"gopush/internal/config"
+	"gopush/internal/message"
 )
 
 type pushCmd struct {
@@ -118,17 +118,17 @@ func (p *pushCmd) pushOne(ctx context.Context, publisher *client.Publisher, out,
 	return err
 }
 
-// warnIfInvalidJSON prints a warning if text begins like a JSON object but is not valid JSON. This
+// warnIfInvalidJSON prints a warning if text looks like JSON but is not valid. This
 // often happens because Windows shells remove quotation marks.
 func warnIfInvalidJSON(stderr io.Writer, text string) {
-	if err := checkIfJSONObject([]byte(text)); err != nil {
+	if err := checkIfJSON([]byte(text)); err != nil {
 		fmt.Fprintf(stderr, "gopush: warning: the message is not JSON, so it is pushed as text: %v; in cmd and PowerShell, write \\\" for each quotation mark within\n", err)
 	}
 }
 
-// checkIfJSONObject returns an error if text begins like a JSON object but is not valid JSON.
-func checkIfJSONObject(text []byte) error {
-	if !bytes.HasPrefix(bytes.TrimLeft(text, "' ["), []byte("{")) || json.Valid(text) {
+// checkIfJSON returns an error if text looks like JSON but is not valid.
+func checkIfJSON(text []byte) error {
+	if !message.IsDamagedJSON(text) {
 		return nil
 	}
 	return json.Unmarshal(text, new(json.RawMessage))

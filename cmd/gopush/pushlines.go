@@ -62,7 +62,7 @@ func (l *linePusher) warnOfInvalidJSON(b lineBatch) {
 		if l.hasWarnedOfJSON || l.cmd.Bytes {
 			return
 		}
-		if err := checkIfJSONObject(ln.text); err != nil {
+		if err := checkIfJSON(ln.text); err != nil {
 			fmt.Fprintf(l.warnings, "gopush: warning: line %d is not JSON, so it is pushed as text: %v; further such lines are not reported\n", ln.number, err)
 			l.hasWarnedOfJSON = true
 		}

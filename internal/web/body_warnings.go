@@ -31,19 +31,13 @@ func warnAboutText(text, contentType []byte) error {
 		return errUnserializedObject
 	case !isUntyped && !isJSON:
 		return nil
-	case beginsLikeObject(text) && !message.IsJSON(text):
+	case message.IsDamagedJSON(text):
 		return fmt.Errorf("the body is not valid JSON, so subscribers get it as a string (%s); build it with a JSON library, or set Content-Type: text/plain if it is meant as text",
 			cmp.Or(describeSyntaxError(text), "more text follows the first value"))
 	case beginsLikeForm(text), isPercentEncoded(text):
 		return errEncodedForm
 	}
 	return nil
-}
-
-// beginsLikeObject reports whether text begins like a JSON object or an array of objects, possibly
-// after the apostrophe that cmd.exe does not remove.
-func beginsLikeObject(text []byte) bool {
-	return bytes.HasPrefix(bytes.TrimLeft(text, "'[ \t\r\n"), []byte("{"))
 }
 
 // beginsLikeForm reports whether text begins with NAME=VALUE. The padding of base64 is no value.

@@ -150,6 +150,10 @@ func TestDoubtfulBodiesAreStillPushed(t *testing.T) {
 	}{
 		{formType, "title=Backup&text=Done", true},
 		{jsonType, "{'text': 1}", true},
+		{jsonType, "\"<p>\nDone</p>\"", true},
+		{formType, `"<p id="a">Done</p>"`, true},
+		{formType, `"Done," she said`, false},
+		{"text/plain", `"a" or "b"`, false},
 		{formType, "hello", false},
 		{formType, "Disk 95% full: C++ & logs", false},
 		{formType, "100%", false},
@@ -216,7 +220,7 @@ func TestWrongJSONTypesGetTheNeededType(t *testing.T) {
 func TestPushCommandReportsDamagedMessages(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
-	for damaged, want := range map[string]string{`{'text': 'Done'}`: "not JSON", `{"text":"Say "hi""}`: "not JSON", "Gr\xfcn": "not UTF-8"} {
+	for damaged, want := range map[string]string{`{'text': 'Done'}`: "not JSON", `{"text":"Say "hi""}`: "not JSON", `"<p id="a">"`: "not JSON", "Gr\xfcn": "not UTF-8"} {
 		_, fromArgument, _ := testkit.RunCommand(t, "", "push", "--addr", n.Admin[0], "k", damaged)
 		_, fromLines, _ := testkit.RunCommand(t, "{}\n"+damaged+"\n", "push", "--addr", n.Admin[0], "k")
 		if !strings.Contains(fromArgument, want) || !strings.Contains(fromLines, want) || !strings.Contains(fromLines, "line 2") {
