@@ -346,3 +346,14 @@ func TestErasureStaysOpenWhileANodeWithoutTheIndexRuns(t *testing.T) {
 	a.admin("GET", "/v1/users/zelda/keys", "", `{"keys":["inbox:org109#zelda"]}`)
 	a.ExpectInfo("inbox:org109#zelda", 1, 0)
 }
+
+func TestUpdatesOfPagesBelongToTheirUser(t *testing.T) {
+	t.Parallel()
+	a := &personalApp{phoneNode: startInboxNode(t)}
+	a.admin("POST", "/v1/push/page:%2342", `"A private result"`, `"stored":true`)
+	if got := a.export("42"); !strings.Contains(got, "A private result") {
+		t.Errorf("the export lacks the message of page:#42: %s", got)
+	}
+	a.admin("DELETE", "/v1/users/42", "", "")
+	a.admin("GET", "/v1/keys/page:%2342", "", `"stored":0`)
+}
