@@ -128,7 +128,7 @@ export class Transport {
     const slots = isForStream ? this.#streamSlots : this.#slots;
     const start = performance.now();
     if (!(await slots.take(call.timeout ?? this.#timeout, call.signal))) {
-      const cause = `not sent, because ${slots.limit} other requests of this client stayed busy`;
+      const cause = `not sent, because too many other requests of this client stayed busy`;
       const advice = "send many messages with pushBatch, or make fewer calls at once";
       throw new GopushError("unreachable", `${cause}; ${advice}`);
     }

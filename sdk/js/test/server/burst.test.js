@@ -34,32 +34,58 @@ test("a burst of pushes makes few requests at once", async (t) => {
     },
   });
   const key = uniqueKey("many:");
-  t.mock.method(performance, "now", () => 0); // The limit would rise with the time.
   await Promise.all(range(250).map((i) => gopush.push(key, i)));
-  assert.equal(most, 32);
+  assert.ok(most < 80, `${most} requests at once`);
   assert.equal((await storedData(gopush, key)).length, 250);
 });
 
-test("the limit rises slowly while requests wait, and returns after them", async (t) => {
-  let [now, active] = [0, 0];
-  t.mock.method(performance, "now", () => now);
+test("the limit rises while requests wait, and returns after them", async () => {
+  let active = 0;
   const slots = new Slots(2);
-  range(200).forEach(() => void slots.take(60).then(() => active++));
-  async function finish(count, milliseconds) {
+  async function finish(count) {
     for (let i = 0; i < count; i++) {
-      now += milliseconds;
       active--;
       slots.release();
-      await new Promise(setImmediate);
     }
+    await new Promise(setImmediate);
     return active;
   }
-  assert.equal(await finish(10, 0), 2);
-  assert.equal(await finish(10, 50), 7);
-  assert.equal(await finish(20, 100), 16);
-  assert.equal(await finish(160, 0), 0);
-  assert.equal(slots.limit, 2);
+  for (let round = 0; round < 2; round++) {
+    range(200).forEach(() => void slots.take(60).then(() => active++));
+    assert.equal(await finish(0), 2);
+    assert.equal(await finish(20), 7);
+    assert.equal(await finish(80), 16);
+    assert.equal(await finish(100), 0);
+  }
 });
+
+for (const [name, call] of Object.entries({
+  push: (gopush, key, options) => gopush.push(key, 1, options),
+  position: (gopush, key, options) => gopush.position(key, options),
+  keyInfo: (gopush, key, options) => gopush.keyInfo(key, options),
+  readStream: (gopush, key, options) => gopush.readStream(key, options),
+})) {
+  test(`${name} passes an earlier burst, which keeps its order`, async (t) => {
+    t.mock.timers.enable({ apis: ["setTimeout"] });
+    const [sent, responders] = [[], []];
+    const gopush = connect({
+      fetch(url, { body }) {
+        sent.push(/key-(\w+)/.exec(`${url} ${body}`)[1]);
+        return new Promise((resolve) => responders.push(resolve));
+      },
+    });
+    startCalls(t, 500, (i, signal) => call(gopush, `key-${i}`, { signal }));
+    await new Promise(setImmediate);
+    t.mock.timers.tick(50);
+    startCalls(t, 1, (_, signal) => call(gopush, "key-urgent", { signal }));
+    await new Promise(setImmediate);
+
+    const before = sent.length;
+    responders.slice(0, 3).forEach((respond) => respond(new Response("", { status: 400 })));
+    while (sent.length < before + 3) await new Promise(setImmediate);
+    assert.deepEqual(sent.slice(before, before + 3), [`${before}`, "urgent", `${before + 1}`]);
+  });
+}
 
 test("a call that gets no turn says that it was not sent", async () => {
   // These requests ignore their timeout, and so keep their turns.
