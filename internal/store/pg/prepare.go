@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"github.com/jackc/pgx/v5"
-
-	"gopush/internal/base/fair"
 )
 
 // prepare creates named prepared statements for the queries of batch, if conn is a direct
@@ -26,19 +24,6 @@ func (db *DB) prepare(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) err
 		}
 	}
 	return nil
-}
-
-// HasPooler reports whether the connections pass through a connection pooler.
-func (db *DB) HasPooler(ctx context.Context) (bool, error) {
-	ctx, cancel := db.limit(ctx)
-	defer cancel()
-	conn, err := db.acquire(ctx, fair.Address{})
-	if err != nil {
-		return false, unavailable(err)
-	}
-	direct, err := isDirect(ctx, conn.Conn())
-	db.release(conn, err)
-	return !direct, unavailable(err)
 }
 
 // isDirect reports whether conn reaches the server without a connection pooler.

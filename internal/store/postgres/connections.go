@@ -16,9 +16,6 @@ const (
 	// minPoolSize is the lowest size that the setting postgres.max_connections allows.
 	minPoolSize = 2
 
-	// deployPeriod is how long a third node may be the replacement of one of the other two.
-	deployPeriod = 5 * time.Minute
-
 	// The setting reserved_connections exists from PostgreSQL 16 on.
 	connectionLimitSQL = `SELECT least(
 			current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer
@@ -43,6 +40,9 @@ func (c Config) fittingPoolSize(limit int) int { return limit/2 - c.extraConnect
 // poolSize returns the size of the pool for each of the nodes that share a server with the given
 // limit. More than two nodes leave a third of the connections to the app. A size that the operator
 // has set is never reduced.
+//
+// The rule also applies behind a pooler, because in session mode, each connection to the pooler
+// holds one of the server's.
 func (c Config) poolSize(limit, nodes int) int {
 	if c.DB.MaxConnections != 0 {
 		return c.DB.MaxConnections
@@ -57,11 +57,9 @@ func (c Config) poolSize(limit, nodes int) int {
 
 // connectionShare holds the facts from which a node computes the size of its pool.
 type connectionShare struct {
-	mu        sync.Mutex
-	limit     int       // how many connections the server admits; 0 until it has said so
-	hasPooler bool      // the node reaches the server through a connection pooler
-	nodes     int       // the nodes that use the server, including this one
-	grew      time.Time // when that number last rose
+	mu    sync.Mutex
+	limit int // how many connections the server admits; 0 until it has said so
+	nodes int // the nodes that use the server, including this one
 }
 
 // ShareConnections fits the pool to the number of nodes that use the server, including this one.
@@ -70,9 +68,6 @@ func (s *Store) ShareConnections(nodes int) {
 	share := &s.share
 	share.mu.Lock()
 	defer share.mu.Unlock()
-	if nodes > share.nodes {
-		share.grew = s.cfg.Now()
-	}
 	share.nodes = nodes
 	s.fitPool()
 }
@@ -85,17 +80,6 @@ func (s *Store) fitPool() {
 	}
 
 	size := s.cfg.poolSize(share.limit, share.nodes)
-	switch {
-	case share.hasPooler:
-		// The pooler limits the server's connections, however many nodes there are.
-		size = s.cfg.poolSize(share.limit, 1)
-	case share.nodes == 3 && s.cfg.Now().Sub(share.grew) < deployPeriod:
-		// Only the third node costs the others a large part of their pools, which they need for the
-		// clients that reconnect in a deploy. So they do not yet leave a third to the app.
-		fitting := share.limit/share.nodes - s.cfg.extraConnections()
-		size = max(size, min(s.cfg.poolSize(share.limit, 2), fitting))
-	}
-
 	if s.db.Resize(size) {
 		s.cfg.Log.Info("this node has fitted its pool to the connections that postgres admits",
 			"limit", share.limit, "nodes", share.nodes, "pool", size)
@@ -114,15 +98,13 @@ func (s *Store) followConnectionLimit(ctx context.Context) {
 // the limit, the pool keeps its size.
 func (s *Store) readConnectionLimit(ctx context.Context) {
 	var limit int
-	db := s.guard.main
-	hasPooler, err := db.HasPooler(ctx)
-	if err != nil || db.Read(ctx, pg.Into(&limit), connectionLimitSQL) != nil {
+	if err := s.guard.main.Read(ctx, pg.Into(&limit), connectionLimitSQL); err != nil {
 		return
 	}
 
 	s.share.mu.Lock()
 	defer s.share.mu.Unlock()
-	s.share.limit, s.share.hasPooler = limit, hasPooler
+	s.share.limit = limit
 	s.fitPool()
 }
 

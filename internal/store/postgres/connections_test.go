@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -91,33 +90,27 @@ func newLimitedRole(db *server.Database) string {
 	return role
 }
 
-func TestThirdNodeShrinksThePoolsOnlyAsFarAsNecessary(t *testing.T) {
+func TestNodesLeaveAThirdToTheAppOnEveryRoute(t *testing.T) {
 	t.Parallel()
-	db := server.SharedPostgres(t)
-	role := newLimitedRole(db)
-	var minutes atomic.Int64
-	s := openStore(t, postgres.Config{
-		DB:  pg.Config{URL: db.URLFor(role, "secret"), Schema: pg.Schema(db.Schema)},
-		Now: func() time.Time { return time.Now().Add(time.Duration(minutes.Load()) * time.Minute) },
-	})
+	const limit, besidesPool = 60, 3
+	db := server.StartPostgres(t)
+	// Only the superuser can log in through the pooler, so a function of the test sets the limit.
+	db.Exec(fmt.Sprintf(`CREATE FUNCTION public.current_setting(name text) RETURNS text LANGUAGE sql AS $$
+		SELECT CASE name WHEN 'max_connections' THEN '%d' WHEN 'superuser_reserved_connections' THEN '0'
+			ELSE pg_catalog.current_setting(name) END $$;
+		ALTER ROLE CURRENT_USER SET search_path = public, pg_catalog`, limit))
 
-	for _, step := range []struct{ minute, nodes, pool int }{{0, 2, 8}, {10, 3, 4}, {11, 2, 8}, {20, 3, 4}, {21, 3, 4}, {26, 3, 2}} {
-		minutes.Store(int64(step.minute))
-		s.ShareConnections(step.nodes)
-		if got := s.DB().Stats().Max; got != step.pool {
-			t.Errorf("%+v: the pool has the size %d", step, got)
-		}
-	}
-}
-
-func TestPoolBehindAPoolerIgnoresOtherNodes(t *testing.T) {
-	t.Parallel()
-	db := server.SharedPostgres(t)
-	for url, want := range map[string]int{db.URL(): 2, server.StartPgBouncer(t, db).URL(): pg.DefaultMaxConnections} {
-		s := openStore(t, postgres.Config{DB: pg.Config{URL: url, Schema: pg.Schema(db.Schema)}})
-		s.ShareConnections(1000)
-		if got := s.DB().Stats().Max; got != want {
-			t.Errorf("with %s, the pool has the size %d, want %d", url, got, want)
+	for route, url := range map[string]string{
+		"directly":            db.URL(),
+		"in session mode":     server.StartPgBouncer(t, db, "pool_mode = session").URL(),
+		"in transaction mode": server.StartPgBouncer(t, db).URL(),
+	} {
+		s := openStore(t, postgres.Config{DB: pg.Config{URL: url}})
+		for nodes := 3; nodes <= 8; nodes++ {
+			s.ShareConnections(nodes)
+			if got := nodes * (s.DB().Stats().Max + besidesPool); got > limit*2/3 {
+				t.Errorf("connected %s, %d nodes may open %d of %d connections", route, nodes, got, limit)
+			}
 		}
 	}
 }
