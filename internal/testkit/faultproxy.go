@@ -17,12 +17,15 @@ type FaultProxy struct {
 
 	bytesIn, BytesOut atomic.Int64 // bytes sent to the server and received from it
 	HeldRequests      atomic.Int64 // requests that HoldRequests has held back
+	CountedRequests   atomic.Int64 // requests that contain the text of CountRequests
 	delay             atomic.Int64 // the time.Duration of SetDelay
+	byteTime          atomic.Int64 // the time.Duration that each byte from the server takes
 
 	mu      sync.Mutex
 	changed *sync.Cond // signalled under mu when held, marker or isCut changes
 	held    bool       // data from the server is held back
 	marker  []byte     // data for the server is held back if it contains these bytes; may be nil
+	counted []byte     // the text of CountRequests; may be nil
 	isCut   bool
 	conns   map[net.Conn]bool
 	done    sync.WaitGroup
@@ -51,6 +54,14 @@ func (p *FaultProxy) Addr() string { return p.Ln.Addr().String() }
 
 // SetDelay delays each request by d, as the network does for a distant server.
 func (p *FaultProxy) SetDelay(d time.Duration) { p.delay.Store(int64(d)) }
+
+// SetBandwidth limits the data that each connection gets from the server.
+func (p *FaultProxy) SetBandwidth(bitsPerSecond int64) {
+	p.byteTime.Store(8 * int64(time.Second) / bitsPerSecond)
+}
+
+// CountRequests makes CountedRequests count the requests that contain text.
+func (p *FaultProxy) CountRequests(text string) { p.update(func() { p.counted = []byte(text) }) }
 
 // Hold holds back the data from the server until Release is called.
 func (p *FaultProxy) Hold() { p.update(func() { p.held = true }) }
@@ -150,8 +161,9 @@ func (p *FaultProxy) forward(to, from net.Conn, count *atomic.Int64, hold func(d
 	}
 }
 
-// holdReply blocks after a call of Hold, until Release or Cut is called.
-func (p *FaultProxy) holdReply([]byte) {
+// holdReply applies the bandwidth. After Hold, it then blocks until Release or Cut is called.
+func (p *FaultProxy) holdReply(data []byte) {
+	time.Sleep(time.Duration(p.byteTime.Load() * int64(len(data))))
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.held && !p.isCut {
@@ -165,6 +177,9 @@ func (p *FaultProxy) holdRequest(data []byte) {
 	time.Sleep(time.Duration(p.delay.Load()))
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.counted != nil && bytes.Contains(data, p.counted) {
+		p.CountedRequests.Add(1)
+	}
 	if p.marker == nil || !bytes.Contains(data, p.marker) {
 		return
 	}

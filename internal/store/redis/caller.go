@@ -99,7 +99,8 @@ func (c *caller) runBatch(ctx context.Context, calls []scriptCall) []reply {
 		replies[indexes[i]] = reply{Value: value, Err: c.pool.classifyError(err)}
 	}
 	mayHaveRun := func(r reply) bool { return !errors.Is(r.Err, store.ErrUnavailable) }
-	if (calls[0].isDurable || calls[0].isDelivery) && slices.ContainsFunc(replies, mayHaveRun) {
+	changesData := !isReadOnly && (calls[0].isDurable || calls[0].isDelivery)
+	if changesData && slices.ContainsFunc(replies, mayHaveRun) {
 		c.noteWrite()
 	}
 	return replies
@@ -114,9 +115,10 @@ func (c *caller) noteWrite() {
 // send sends calls of one script. It waits for the replicas if the script's changes must be
 // durable, and retries after a lost connection if the script only reads.
 func (c *caller) send(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
-	results := c.runPipeline(ctx, c.term.Load(), calls, calls[0].isDurable && c.waitsForReplicas())
+	needsReplicas := calls[0].isDurable && c.waitsForReplicas()
+	results := c.runPipeline(ctx, c.term.Load(), calls, needsReplicas)
 	for tries := 1; calls[0].isReadOnly && shouldRepeatRead(ctx, results, tries); tries++ {
-		results = c.runPipeline(ctx, c.term.Load(), calls, false)
+		results = c.runPipeline(ctx, c.term.Load(), calls, needsReplicas)
 	}
 	return results
 }

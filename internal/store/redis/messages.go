@@ -21,7 +21,6 @@ type messageStore struct {
 	data       *dataTracker
 	maxStored  atomic.Int64
 	idemWindow atomic.Int64 // idempotency window in milliseconds
-	sizes      sizeHints    // for the keys with large messages
 }
 
 // SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages loses the

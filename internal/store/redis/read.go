@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"strconv"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -14,23 +15,14 @@ import (
 // Numbers of entries to request in one XRANGE: initially, and at most.
 const (
 	firstPageSize = 32
-	// firstPageSizeWithByteLimit caps the first page of a read that has a byte limit, because the
-	// size of the messages is not known yet, unless an earlier read has left a hint.
-	firstPageSizeWithByteLimit = 64
-	maxPageSize                = 512
+	maxPageSize   = 512
 )
 
-const (
-	// minHintedSize is the average size in bytes from which the messages of a key count as large.
-	minHintedSize = 1 << 10
-	// hintWeight is the number of messages that a hint counts as in the average size. It keeps one
-	// small message among large ones from making the next page long.
-	hintWeight = 8
-)
+var pageScript = newReader("page")
 
-// Range implements store.Store. It reads in pages, and adapts their length to the size of the
-// messages read so far, so that little is transferred beyond maxBytes. The read is not atomic: a
-// message that is removed meanwhile may be missing from the middle of the result.
+// Range implements store.Store. It reads in pages, and transfers no message beyond maxBytes. The
+// read is not atomic: a message that is removed meanwhile may be missing from the middle of the
+// result.
 func (s *messageStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	r := rangeReader{s: s, key: key, from: max(from, 0), to: to, reverse: reverse, limit: limit, maxBytes: maxBytes}
 	return r.readAll(ctx)
@@ -53,16 +45,11 @@ func (s *messageStore) RangeDurable(ctx context.Context, key string, from int64,
 // readAll reads pages until the range ends or a limit is reached.
 func (r *rangeReader) readAll(ctx context.Context) ([]message.Message, error) {
 	r.now, r.pageSize = r.s.now(), firstPageSize
-	if r.limit > 0 {
+	switch {
+	case r.limit > 0:
 		r.pageSize = min(r.limit, maxPageSize)
-	}
-	if r.maxBytes > 0 {
-		r.pageSize = min(r.pageSize, firstPageSizeWithByteLimit)
-	}
-	hint := r.s.sizes.get(r.key)
-	if hint > 0 {
-		r.seen, r.seenBytes = hintWeight, hintWeight*hint
-		r.fitPageToByteLimit()
+	case r.maxBytes > 0:
+		r.pageSize = maxPageSize
 	}
 
 	for r.from <= r.to && !r.done {
@@ -70,18 +57,7 @@ func (r *rangeReader) readAll(ctx context.Context) ([]message.Message, error) {
 			return nil, fmt.Errorf("read %q: %w", r.key, err)
 		}
 	}
-	r.updateHint(hint)
 	return r.found, nil
-}
-
-// updateHint replaces the key's old size hint with the new average. A key whose messages are small
-// gets no hint, so that it does not displace the hint of another key.
-func (r *rangeReader) updateHint(old int) {
-	if size := r.averageSize(); size >= minHintedSize {
-		r.s.sizes.set(r.key, size)
-	} else if old > 0 {
-		r.s.sizes.set(r.key, 0)
-	}
 }
 
 // rangeReader is the state of one call of Range.
@@ -98,23 +74,6 @@ type rangeReader struct {
 	found    []message.Message
 	bytes    int // total size of the messages in r.found
 	done     bool
-
-	// seen and seenBytes are the number and the total size of the fetched messages, including those
-	// that were discarded and those that the key's hint stands for.
-	seen, seenBytes int
-}
-
-// averageSize estimates the size of the key's messages in bytes. The result is at least 1.
-func (r *rangeReader) averageSize() int {
-	return max(1, r.seenBytes/max(1, r.seen))
-}
-
-// fitPageToByteLimit shortens the next page to the messages that probably fit within r.maxBytes,
-// and one more, which shows that the limit is reached.
-func (r *rangeReader) fitPageToByteLimit() {
-	if r.maxBytes > 0 {
-		r.pageSize = min(r.pageSize-1, (r.maxBytes-r.bytes)/r.averageSize()) + 1
-	}
 }
 
 // readNextPage adds the unexpired messages of the next page to r.found, and chooses the size of the
@@ -129,8 +88,6 @@ func (r *rangeReader) readNextPage(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.seen++
-		r.seenBytes += m.Size()
 		if r.reverse {
 			r.to = m.ID - 1
 		} else {
@@ -146,11 +103,8 @@ func (r *rangeReader) readNextPage(ctx context.Context) error {
 	}
 
 	r.pageSize = min(2*r.pageSize, maxPageSize)
-	if r.bytes > 0 {
-		if r.limit > 0 {
-			r.pageSize = min(r.limit-len(r.found), maxPageSize)
-		}
-		r.fitPageToByteLimit()
+	if r.limit > 0 && len(r.found) > 0 {
+		r.pageSize = min(r.limit-len(r.found), maxPageSize)
 	}
 	return nil
 }
@@ -166,19 +120,39 @@ func (r *rangeReader) add(m *message.Message) {
 	r.done = isTooLarge || len(r.found) == r.limit
 }
 
-// fetchPage returns at most r.pageSize entries of the stream.
-func (r *rangeReader) fetchPage(ctx context.Context) ([]rueidis.RedisMessage, error) {
+// fetchPage returns r.pageSize entries of the stream, or fewer if no further message exists or fits.
+func (r *rangeReader) fetchPage(ctx context.Context) (_ []rueidis.RedisMessage, err error) {
 	stream := r.s.keyspace.name(streamKind, r.key)
-	reply, err := rueidis.RedisMessage{}, error(nil)
-	if r.needsReplicas {
+	var reply rueidis.RedisMessage
+	switch {
+	case r.maxBytes > 0 && r.pageSize > 1:
+		reply, err = r.runPageScript(ctx, stream)
+	case r.needsReplicas:
 		reply, err = r.s.redis.readDurable(ctx, stream, r.command(r.s.redis.B(), stream))
-	} else {
+	default:
 		reply, err = r.s.redis.read(ctx, stream, r.command)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return reply.ToArray()
+}
+
+// runPageScript reads a page within the byte limit. A plain XRANGE costs Redis less for each short
+// message, but no count suits it, because earlier messages say nothing about the size of later ones.
+// With a distant Redis, a low count needs too many round trips, and a high one too many bytes.
+func (r *rangeReader) runPageScript(ctx context.Context, stream string) (rueidis.RedisMessage, error) {
+	sc := pageScript
+	if r.needsReplicas {
+		sc = sc.durable()
+	}
+	start, end := formatStreamID(r.from), formatStreamID(r.to)
+	if r.reverse {
+		start, end = end, start
+	}
+	return r.s.redis.runScript(ctx, sc, []string{stream},
+		strconv.FormatInt(r.now.UnixMilli(), 10), start, end, formatBool(r.reverse),
+		strconv.Itoa(r.pageSize), strconv.Itoa(r.maxBytes-r.bytes), formatBool(len(r.found) == 0))
 }
 
 func (r *rangeReader) command(b rueidis.Builder, stream string) rueidis.Completed {

@@ -32,6 +32,7 @@ func TestPagesOfLargeMessagesFetchLittleElse(t *testing.T) {
 		"medium":                {12 << 10},
 		"large":                 {48 << 10},
 		"larger than a page":    {100 << 10},
+		"small, then large":     append(slices.Repeat([]int{200}, 50), slices.Repeat([]int{100 << 10}, 50)...),
 		"small and large":       {200, 70 << 10},
 		"snapshots and changes": append([]int{100 << 10}, slices.Repeat([]int{200}, 19)...),
 	}
@@ -63,8 +64,8 @@ func TestPagesOfLargeMessagesFetchLittleElse(t *testing.T) {
 
 				const script = `return redis.call('INFO', 'stats'):match('total_net_output_bytes:(%d+)')`
 				sent, err := strconv.Atoi(send(t, c, "EVAL", script, "0"))
-				if err != nil || sent > 3*total {
-					t.Errorf("Redis has sent %d bytes, %v, want at most three times the %d bytes of the messages", sent, err, total)
+				if err != nil || sent > total*11/10 {
+					t.Errorf("Redis has sent %d bytes, %v, want little more than the %d bytes of the messages", sent, err, total)
 				}
 			})
 		}

@@ -64,7 +64,7 @@ var (
 type script struct {
 	text, digest string
 	isReadOnly   bool // the script only reads
-	// the store waits until Config.WaitReplicas replicas have the script's changes
+	// the store waits until Config.WaitReplicas replicas have what the script has changed or read
 	isDurable  bool
 	isDelivery bool // see newDelivery
 	// checksEvictions means that the script needs to know whether Redis has evicted keys: it may
