@@ -26,6 +26,11 @@ const (
 // The ID limit is the highest message ID that the node may assign. IDs are based on the time, so
 // the limit is also a point in time. A new limit is set to the current time plus limitAhead. The
 // limit is renewed when it is less than limitRenew away.
+//
+// A subscriber without a position starts at an ID from the clock. After an instance of a deploy has
+// started or returned, that ID can be about 15 seconds ahead of the IDs of another instance that it
+// has not noticed, whose new messages then look older than the subscription. That is the exception
+// in docs/reference/guarantees.md#an-instance-that-is-frozen-or-cut-off.
 const (
 	limitAhead = 10 * time.Second
 	limitRenew = 5 * time.Second

@@ -34,6 +34,8 @@ func (h *Hub) Position() int64 {
 //     Otherwise a resuming client would skip those messages.
 func (h *Hub) localPosition() int64 {
 	now := h.clock.now()
+	h.advanceIdlePosition(now, max(store.Created(h.cfg.Store), message.IDAt(now.Add(-maxPositionAge))))
+
 	position := h.clock.idAt(now)
 	switch {
 	case !h.clock.hasOtherWriters():
@@ -50,6 +52,25 @@ func (h *Hub) localPosition() int64 {
 		position = min(position, message.IDAt(now))
 	}
 	return alignID(position) - message.IDStep
+}
+
+// maxPositionAge is how far the position of an idle single node may fall behind the clock. A client
+// can use a position only for recordLifetime.
+const maxPositionAge = 24 * time.Hour
+
+// advanceIdlePosition moves the position of an idle single node to the present, if it lies below the
+// given ID, at which the store's records begin. That position otherwise stands still at the ID
+// limit, so each client that resumed from it would get a gap notice. It does not follow the clock
+// all the time, because the node would then keep writing new limits.
+func (h *Hub) advanceIdlePosition(now time.Time, since int64) {
+	if h.clock.hasOtherWriters() || !h.clock.isLimitStale(now) {
+		return
+	}
+	isBehind := alignID(h.clock.idAt(now))-message.IDStep < since
+	if isBehind && h.reader.isStoreHealthy() {
+		parallel.Raise(&h.clock.lastPosition, message.IDAt(now))
+		h.clock.requestRenewal()
+	}
 }
 
 const maxSkew = time.Second // how far the clocks of nodes may differ
@@ -92,36 +113,52 @@ func (r *reader) isStoreHealthy() bool {
 // lost messages may know of them. Until the key's next stored message, these nodes report a gap for
 // a position that another node has returned.
 func (h *Hub) KeyPosition(ctx context.Context, key string) (int64, error) {
+	bounds, err := h.KeyBounds(ctx, key)
+	return bounds.Position, err
+}
+
+// KeyBounds is like KeyPosition, but also returns the IDs that MayHaveLost needs.
+func (h *Hub) KeyBounds(ctx context.Context, key string) (message.KeyBounds, error) {
 	before := h.table.snapshotOf(key)
 	info, err := h.reader.info(ctx, key)
 	if err != nil {
-		return 0, err
+		return message.KeyBounds{}, err
 	}
-	return h.keyPosition(before, info.Last, info.Since), nil
+	return h.keyBounds(before, info.Last, info.Since), nil
 }
 
-// BacklogWithPosition combines Backlog and KeyPosition in one read of the store.
-func (h *Hub) BacklogWithPosition(ctx context.Context, key string, id int64) ([]message.Message, int64, error) {
+// BacklogWithBounds combines Backlog and KeyBounds in one read of the store.
+func (h *Hub) BacklogWithBounds(ctx context.Context, key string, id int64) ([]message.Message, message.KeyBounds, error) {
 	before := h.table.snapshotOf(key)
 	b, err := h.Backlog(ctx, key, id)
 	if err != nil {
-		return nil, 0, err
+		return nil, message.KeyBounds{}, err
 	}
-	return withoutControl(b.Messages), h.keyPosition(before, b.Last, b.Since), nil
+	return withoutControl(b.Messages), h.keyBounds(before, b.Last, b.Since), nil
 }
 
-// keyPosition returns the position of a key, given the fields Last and Since of its store.Info. The
+// keyBounds returns the bounds of a key, given the fields Last and Since of its store.Info. The
 // snapshot must have been taken before the store was read. Otherwise the position could include a
 // new message that the read has not seen.
-func (h *Hub) keyPosition(before snapshot, last, since int64) int64 {
+func (h *Hub) keyBounds(before snapshot, last, since int64) message.KeyBounds {
+	b := message.KeyBounds{Last: last, Since: since}
+	if before.state&loaded != 0 {
+		b.Last = max(last, before.lastStored)
+	}
+
+	b.Position = b.Last
 	if last == 0 {
 		// All nodes accept this position, whereas only this node knows the snapshot.
-		last = h.positionAtStartOfRecord(since)
+		b.Position = max(b.Last, h.positionAtStartOfRecord(since))
 	}
-	if before.state&loaded != 0 {
-		return max(last, before.lastStored)
-	}
-	return last
+	return b
+}
+
+// MayHaveLost reports whether the store may have lost messages of a key after the given ID, in a
+// way that their successors do not show. The argument "found" has the first messages after that ID.
+// Resume applies the same rule.
+func (h *Hub) MayHaveLost(ctx context.Context, b message.KeyBounds, id int64, found []message.Message) bool {
+	return h.reader.mayHaveLost(ctx, b, id, found)
 }
 
 // PositionAfterLoss returns the ID at which a shared store was created or last lost data. A client
@@ -141,8 +178,14 @@ func (h *Hub) PositionAfterLoss() int64 {
 //     the clock, and the position would be outdated at once.
 //   - The ID is so recent that a new message may get a lower ID, which the client would skip.
 func (h *Hub) positionAtStartOfRecord(since int64) int64 {
-	oldest := message.IDAt(h.clock.now().Add(-recordLifetime))
-	if h.shared == nil || since <= oldest || since > min(h.Position(), h.RecentID()) {
+	now := h.clock.now()
+	if h.shared == nil || since <= message.IDAt(now.Add(-recordLifetime)) {
+		return 0
+	}
+
+	h.advanceIdlePosition(now, since)
+	isAheadOfOthers := h.clock.hasOtherWriters() && since > h.RecentID()
+	if since > h.Position() || isAheadOfOthers {
 		return 0
 	}
 	return alignID(since + message.IDStep - 1)

@@ -45,7 +45,6 @@ func TestKeyPositionLiesAboveLostMessages(t *testing.T) {
 	clock.advance(time.Minute)
 	emptied := clock.id()
 	clock.advance(time.Minute)
-	publish(t, h, push("another key", "raises the ID limit", time.Hour))
 
 	for name, tt := range map[string]struct {
 		record store.Info

@@ -1,6 +1,7 @@
 package channel_test
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -58,5 +59,42 @@ func TestPositionBeforeTheFirstID(t *testing.T) {
 	position := h.Position()
 	if r := publish(t, h, push("k", "first", time.Minute))[0]; r.Err != nil || position < before || r.ID <= position {
 		t.Errorf("Position = %d, want at least %d and below the first ID, %d (%v)", position, before, r.ID, r.Err)
+	}
+}
+
+// datedStore is a store whose record of empty keys begins at its last loss, or 30 days ago.
+type datedStore struct {
+	*memory.Store
+	now  func() int64
+	loss atomic.Int64
+}
+
+func (s *datedStore) Created() int64 { return s.loss.Load() }
+
+func (s *datedStore) Info(ctx context.Context, key string) (store.Info, error) {
+	info, err := s.Store.Info(ctx, key)
+	info.Since = max(s.Created(), s.now()-int64(30*24*time.Hour/message.IDTick))
+	return info, err
+}
+
+func TestFreshPositionOfAnIdleSingleNodeHasNoGap(t *testing.T) {
+	t.Parallel()
+	for idle, hasLoss := range map[time.Duration]bool{time.Minute: true, 40 * 24 * time.Hour: false} {
+		clock := newClock()
+		backend := &datedStore{Store: memory.New(memory.Config{}), now: clock.id}
+		h, _ := openHub(t, backend, 1, func(c *channel.Config) { clock.install(c) })
+		clock.advance(idle)
+		if hasLoss {
+			backend.loss.Store(clock.id())
+		}
+		clock.advance(time.Second)
+
+		position := h.Position()
+		if page, err := h.Resume(t.Context(), "k", position, true); err != nil || page.HasGap() {
+			t.Errorf("after %v, Resume from a fresh position = %+v, %v, want no gap", idle, page, err)
+		}
+		if r := publish(t, h, push("k", "next", 0))[0]; r.Err != nil || r.ID <= position {
+			t.Errorf("after %v, Position = %d, and the next ID is %d (%v)", idle, position, r.ID, r.Err)
+		}
 	}
 }

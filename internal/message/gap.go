@@ -13,3 +13,10 @@ func HasGap(found []Message, from int64) bool {
 	}
 	return false
 }
+
+// KeyBounds has the message IDs that limit what is known about the history of a key.
+type KeyBounds struct {
+	Position int64 // A client that has all stored messages can resume from here without a gap.
+	Last     int64 // This is the ID of the newest message that was ever stored, or 0.
+	Since    int64 // The store knows of every message after this ID.
+}

@@ -57,12 +57,12 @@ func (n *features) openCentrifuge(clients *clients.Service) *centrifuge.Protocol
 type backlogReader struct{ hub *channel.Hub }
 
 // read implements centrifuge.Backlog.
-func (r backlogReader) read(ctx context.Context, key string, after int64) (messages []message.Message, position int64, isShort bool, err error) {
-	messages, position, err = r.hub.BacklogWithPosition(ctx, key, after)
+func (r backlogReader) read(ctx context.Context, key string, after int64) (messages []message.Message, bounds message.KeyBounds, isShort bool, err error) {
+	messages, bounds, err = r.hub.BacklogWithBounds(ctx, key, after)
 	if errors.Is(err, channel.ErrNotShort) {
-		return nil, 0, false, nil
+		return nil, bounds, false, nil
 	}
-	return messages, position, true, err
+	return messages, bounds, true, err
 }
 
 // openServerAPI returns Centrifugo's server API.

@@ -52,6 +52,7 @@ type WireResult struct {
 	Offset       int64
 	Epoch        string
 	Recovered    bool
+	Gap          bool
 	TTL          int
 	Publications []WirePublication
 	Data         json.RawMessage

@@ -37,14 +37,15 @@ type Keys interface {
 
 // Positions returns message IDs from which clients can resume. *channel.Hub implements it.
 type Positions interface {
-	// KeyPosition returns the key's last ID, or a higher ID if the store may have lost messages.
-	KeyPosition(ctx context.Context, key string) (int64, error)
+	KeyBounds(ctx context.Context, key string) (message.KeyBounds, error)
+	// MayHaveLost reports whether the store may have lost messages between id and those found.
+	MayHaveLost(ctx context.Context, b message.KeyBounds, id int64, found []message.Message) bool
 }
 
 // Backlog returns all stored messages of key whose IDs are higher than the given ID, and the key's
-// position, with one small read of the store. If the messages are too many or too large for one
+// bounds, with one small read of the store. If the messages are too many or too large for one
 // small read, isShort is false.
-type Backlog func(ctx context.Context, key string, after int64) (messages []message.Message, position int64, isShort bool, err error)
+type Backlog func(ctx context.Context, key string, after int64) (messages []message.Message, bounds message.KeyBounds, isShort bool, err error)
 
 // Config holds the settings and the parts of the node that the protocol needs.
 type Config struct {

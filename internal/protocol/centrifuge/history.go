@@ -121,18 +121,18 @@ func (p *Protocol) readShortHistory(ctx context.Context, r *HistoryRequest, f fo
 		// With limit 0, the client wants only the key's last ID and no messages.
 		from = math.MaxInt64
 	}
-	messages, last, isShort, err := p.cfg.Backlog(ctx, r.Channel, max(from, 1)-1)
+	messages, key, isShort, err := p.cfg.Backlog(ctx, r.Channel, max(from, 1)-1)
 	if err != nil || !isShort {
 		return nil, false, cmp.Or(err, errHistoryNotShort)
 	}
-	_, to, _ := r.bounds(last)
+	_, to, _ := r.bounds(key.Position)
 	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.ID > to })
 	if r.Reverse {
 		slices.Reverse(messages)
 	}
-	result = newHistoryResult(last)
+	result = newHistoryResult(key.Position)
 	messages = messages[:min(limit, len(messages))]
-	result.Gap = r.hasGap(messages, from)
+	result.Gap = r.hasGap(messages, from) || p.mayHaveLost(ctx, r, key, messages)
 	_, fits = result.add(f, messages, maxBytes)
 	return result, fits, nil
 }
@@ -159,17 +159,25 @@ func (h *HistoryResult) add(f format, messages []message.Message, maxBytes int) 
 // readHistory reads all messages that r asks for. It reports whether their size is within maxBytes.
 // A single message always counts as within the limit.
 func (p *Protocol) readHistory(ctx context.Context, r *HistoryRequest, f format, maxBytes int) (result *HistoryResult, fits bool, err error) {
-	position, err := p.cfg.Positions.KeyPosition(ctx, r.Channel)
+	key, err := p.cfg.Positions.KeyBounds(ctx, r.Channel)
 	if err != nil {
 		return nil, false, err
 	}
-	result = newHistoryResult(position)
-	from, to, left := r.bounds(position)
+	result = newHistoryResult(key.Position)
+	from, to, left := r.bounds(key.Position)
+	var first []message.Message
 	for left > 0 && from <= to {
 		messages, err := p.cfg.Keys.Range(ctx, r.Channel, from, to, r.Reverse, min(left, historyPage), max(maxBytes, 1))
-		if err != nil || len(messages) == 0 {
-			return result, true, err
+		if err != nil {
+			return nil, false, err
 		}
+		if len(messages) == 0 {
+			break
+		}
+		if first == nil {
+			first = messages
+		}
+
 		maxBytes, fits = result.add(f, messages, maxBytes)
 		if !fits {
 			return nil, false, nil
@@ -182,13 +190,22 @@ func (p *Protocol) readHistory(ctx context.Context, r *HistoryRequest, f format,
 			from = last + 1
 		}
 	}
+	result.Gap = result.Gap || p.mayHaveLost(ctx, r, key, first)
 	return result, true, nil
+}
+
+// resumes reports whether r asks for the messages that follow a position.
+func (r *HistoryRequest) resumes() bool { return r.Since != nil && !r.Reverse && r.Limit != 0 }
+
+// mayHaveLost reports whether r resumes from before a loss in the store, given its first page.
+func (p *Protocol) mayHaveLost(ctx context.Context, r *HistoryRequest, key message.KeyBounds, first []message.Message) bool {
+	return r.resumes() && p.cfg.Positions.MayHaveLost(ctx, key, int64(r.Since.Offset), first)
 }
 
 // hasGap reports whether r resumes from a position, and a message is missing from the page that
 // begins at the ID "from".
 func (r *HistoryRequest) hasGap(page []message.Message, from int64) bool {
-	return r.Since != nil && !r.Reverse && message.HasGap(page, from-1)
+	return r.resumes() && message.HasGap(page, from-1)
 }
 
 // bounds returns the lowest ID, the highest ID and the maximum number of messages that r asks for.

@@ -84,7 +84,7 @@ type HistoryResult struct {
 	Epoch        string        `json:"epoch"`
 	Offset       int64         `json:"offset"`
 	// Gap extends the protocol. It means that a message after the requested position is missing
-	// before one of the publications.
+	// before one of the publications, or that the store may have lost such a message.
 	Gap bool `json:"gap,omitempty"`
 }
 
