@@ -15,7 +15,7 @@ type repairCmd struct {
 
 // Help returns the text that is printed after the command's description.
 func (*repairCmd) Help() string {
-	return `Run this command if a node refuses its data as incomplete and you have no backup, or after you have returned to a snapshot of the disk. It keeps all data that can still be read, and needs free space for two more copies of that data.
+	return `Run this command if a node reports its data as incomplete or damaged and you have no backup, or after you have returned to a snapshot of the disk. It keeps all data that can still be read, and needs free space for up to two more copies of that data. If it fails, the data stays as it was.
 
 Clients get a gap notice when they reconnect. Tokens that were revoked may become valid again, so revoke them again.
 

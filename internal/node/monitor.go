@@ -139,7 +139,7 @@ func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report())
 
 // Risks implements admin.Monitor.
 func (m *monitor) Risks() []health.Problem {
-	problems := slices.Concat(m.jwt.risks(), m.proxyRisks())
+	problems := slices.Concat(m.jwt.risks(), m.proxyRisks(), m.storage.damageProblems())
 	if pending := m.settings.pending.Load(); pending != nil {
 		problems = append(problems, *pending)
 	}

@@ -34,6 +34,9 @@ type (
 	// diskUser is a store that keeps its data on the node's disk.
 	diskUser interface{ FreeBytes() float64 }
 
+	// damageFinder is a store that notices damage in its files.
+	damageFinder interface{ Damage() *pebble.Damage }
+
 	// metricsOwner is a store that has metrics of its own.
 	metricsOwner interface{ RegisterMetrics(prometheus.Registerer) }
 
@@ -50,6 +53,7 @@ type (
 // The stores implement these optional interfaces.
 var (
 	_ backupWriter = (*pebble.Store)(nil)
+	_ damageFinder = (*pebble.Store)(nil)
 	_ diskUser     = (*pebble.Store)(nil)
 	_ metricsOwner = (*pebble.Store)(nil)
 	_ evicter      = (*redis.Store)(nil)
@@ -85,6 +89,17 @@ func (s *storage) writeBackup(ctx context.Context, w io.Writer) error {
 // checkHealth returns an error if the store currently refuses messages.
 func (s *storage) checkHealth() error {
 	return pg.AddHint(store.CheckHealth(s.store))
+}
+
+// damageProblems returns a problem if the store has found a damaged file. The node stays ready,
+// because it can still serve the other data.
+func (s *storage) damageProblems() []health.Problem {
+	if finder, ok := s.store.(damageFinder); ok {
+		if d := finder.Damage(); d != nil {
+			return []health.Problem{health.StoreDamaged(d.Found, d.File, d.Command)}
+		}
+	}
+	return nil
 }
 
 // checkConflict returns an error if nodes outside this node's cluster use the same store.
@@ -226,7 +241,9 @@ func Restore(dir string, from io.Reader, progress func(percent int)) (pebble.Res
 }
 
 // Repair rebuilds a data directory from the data that it still holds, so that a node can open it
-// and clients get gap notices. After an error, it can be called again.
+// and clients get gap notices. After an error, it can be called again. Like a running node, it
+// fits the memory limit of the whole process to the machine.
 func Repair(ctx context.Context, dir string) (pebble.Repaired, error) {
+	limitRuntimeMemory(machineMemory(), 0)
 	return pebble.Repair(ctx, pebble.Config{Dir: dir})
 }

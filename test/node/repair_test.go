@@ -1,6 +1,7 @@
 package node
 
 import (
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
@@ -62,4 +63,33 @@ func TestRefusedDataContinuesAfterRepair(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStatusReportsADamagedTable(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	for range 20 {
+		var text strings.Builder
+		for text.Len() < 4000 {
+			text.WriteString(rand.Text())
+		}
+		n.Push("k", text.String(), "")
+	}
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	tables, _ := filepath.Glob(filepath.Join(n.Dir, "data", "*.sst"))
+	for _, name := range tables {
+		if contents, _ := os.ReadFile(name); len(contents) > 30_000 {
+			contents[len(contents)/2] ^= 1
+			testkit.WriteFile(t, name, contents)
+		}
+	}
+
+	n = testkit.StartNodeIn(t, n.Dir)
+	if got := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/k/messages?after=0"), ""); !strings.Contains(got.Body, "gopush repair") {
+		t.Errorf("reading the damaged key gives %d %.200s, want advice to repair", got.Status, got.Body)
+	}
+	n.ExpectProblems("store_damaged")
+	n.ExpectDelivery("other")
 }

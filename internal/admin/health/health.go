@@ -146,6 +146,15 @@ func StoreRestricted(since time.Time, text, advice string) Problem {
 	return Problem{"store_restricted", Note, since, text, advice}
 }
 
+// StoreDamaged returns the problem for a damaged file of the embedded store. The argument command
+// is the command line that repairs the store.
+func StoreDamaged(since time.Time, file, command string) Problem {
+	return Problem{
+		"store_damaged", Critical, since, "{node} cannot read some of its data, because the file " + file + " is damaged. Pushes may fail later.",
+		"Check the disk. Then stop the node, and restore a backup, or keep the remaining data with: " + command,
+	}
+}
+
 // NoStatus returns the problem for a node that is connected but does not report its status.
 func NoStatus(since time.Time) Problem {
 	return Problem{
@@ -158,7 +167,7 @@ func NoStatus(since time.Time) Problem {
 func Compare(a, b Problem) int {
 	// The order of the codes is their order of importance. "down" comes second, after
 	// "store_unhealthy", because a failed store is worse: no message can be stored at all.
-	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "restart_needed", "risky_setting", "proxy_headers_differ", "store_restricted", "redis_wastes_memory")
+	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down", "store_damaged"), "clock_wrong", "restart_needed", "risky_setting", "proxy_headers_differ", "store_restricted", "redis_wastes_memory")
 	return cmp.Or(
 		cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level)),
 		cmp.Compare(slices.Index(codes, a.Code), slices.Index(codes, b.Code)),

@@ -74,10 +74,11 @@
 // each of these steps. TestPowerLosses simulates power failures at random operations, on an
 // in-memory disk.
 //
-// # Incomplete copies
+// # Incomplete copies and damage
 //
 // Open refuses a directory that lacks files or mixes files of different moments (incomplete.go).
-// Repair builds a new store from what such a directory still holds (repair.go, salvage.go).
+// Damage inside a table is reported when a read finds it (damage.go). Repair builds a new store from
+// what such a directory still holds (repair.go, salvage.go).
 //
 // # Idempotency keys
 //

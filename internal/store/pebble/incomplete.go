@@ -22,8 +22,10 @@ import (
 //	an outdated or shortened manifest        checkDatabase, because its journals no longer exist
 //	a missing journal                        checkDatabase, or the end marks of the one before it
 //	an outdated or shortened older journal   journalFiles.replay, because it has no end mark
+//	a changed record in a journal            journalFiles.replayOne
 //
 // An outdated or shortened last journal cannot be noticed, because a power failure leaves the same.
+// Nor can damage to its last two records, or to the length of a record, which hides all later ones.
 //
 // Each check relies on a write that is made only after the checked file is durable. No power
 // failure can therefore make a check fail, which TestPowerLosses verifies.
@@ -36,7 +38,8 @@ type incompleteError struct {
 }
 
 func (e incompleteError) Error() string {
-	return fmt.Sprintf("the data is incomplete or damaged: %s. This usually means that the directory was copied while a node was running; use gopush backup instead. "+
+	return fmt.Sprintf("the data is incomplete or damaged: %s. "+
+		"Perhaps the directory was copied while a node was running (use gopush backup instead), the copy has excluded files such as *.log or empty ones, or the disk is faulty. "+
 		"Restore a backup, or continue with the remaining data after running: %s", e.finding, repairCommand(e.dir))
 }
 
@@ -52,7 +55,7 @@ func repairCommand(dir string) string {
 
 // checkUnfinished returns an error if a restore into cfg.Dir, or its repair, was interrupted.
 func checkUnfinished(cfg *Config) error {
-	if exists(cfg, movingDir) || exists(cfg, repairingDir) {
+	if isSwapping(cfg) {
 		return fmt.Errorf("open the store in %s: its repair did not end; run it again: %s", cfg.Dir, repairCommand(cfg.Dir))
 	}
 	return checkRestoreEnded(cfg)
@@ -67,7 +70,7 @@ func checkRestoreEnded(cfg *Config) error {
 
 // exists reports whether cfg.Dir has an entry with the given name.
 func exists(cfg *Config, name string) bool {
-	_, err := cfg.FS.Stat(cfg.FS.PathJoin(cfg.Dir, name))
+	_, err := cfg.FS.Stat(cfg.path(name))
 	return err == nil
 }
 
@@ -95,14 +98,24 @@ func listStore(cfg *Config) ([]string, error) {
 
 // explainOpenError returns an incompleteError if err means that pebble has found a file to be
 // missing or damaged. It returns other errors, such as those of the disk, unchanged.
-func explainOpenError(dir string, err error) error {
+func explainOpenError(cfg *Config, err error) error {
+	if _, isExplained := errors.AsType[incompleteError](err); err == nil || isExplained {
+		return err
+	}
+	dir := cfg.Dir
+	if info := pebbledb.ExtractDataCorruptionInfo(err); info != nil {
+		return incompleteError{dir, "the file " + cfg.FS.PathBase(info.Path) + " cannot be read"}
+	}
+
 	first, _, _ := strings.Cut(err.Error(), "\n") // Pebble writes a line for each table.
 	switch {
 	case errors.Is(err, pebbledb.ErrDBNotPristine):
 		return incompleteError{dir, "the file marker.format-version.* is missing"}
 	case errors.Is(err, fs.ErrNotExist), strings.Contains(first, "unknown to the objstorage provider"):
 		return incompleteError{dir, "a file is missing (" + first + ")"}
-	case pebbledb.IsCorruptionError(err), strings.Contains(first, "object size mismatch"):
+	case strings.Contains(first, "name from options"):
+		return incompleteError{dir, "the file OPTIONS-* is cut off or changed (" + first + ")"}
+	case isDamage(err), strings.Contains(first, "object size mismatch"):
 		return incompleteError{dir, "a file is cut off or changed (" + first + ")"}
 	}
 	return err

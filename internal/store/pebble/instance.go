@@ -1,6 +1,7 @@
 package pebble
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,7 @@ type instance struct {
 	format    int64 // version of the format; guarded by committer.commitLock
 	// needsCopy means that an older version of gopush may have created the store; see upgradeFormat.
 	needsCopy bool
+	damage    atomic.Pointer[Damage] // nil until a damaged table is found
 
 	inUse  sync.RWMutex // read-locked by readers, write-locked by close
 	closed bool         // guarded by in.inUse
@@ -78,7 +80,7 @@ func loadInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 	in := &instance{fence: newFence(cfg.FS, memTablesPerJournal*int64(cfg.MemTableBytes))}
 	// A huge initial value makes the reclaimer check once for garbage that an earlier process left.
 	in.removed.Store(never / 2)
-	err := in.load(cfg, lock)
+	err := explainOpenError(cfg, in.load(cfg, lock))
 	if cause := in.failure(); cause != nil {
 		err = cause // The disk failure is the cause of any other error, so report it instead.
 	}
@@ -97,7 +99,7 @@ func (in *instance) load(cfg *Config, lock *pebbledb.Lock) error {
 	}
 	in.spareTables()
 	if err := in.openDB(cfg, lock); err != nil {
-		return explainOpenError(cfg.Dir, err)
+		return err
 	}
 	journals, err := checkDatabase(cfg, names, in.db)
 	if err != nil {
@@ -153,11 +155,16 @@ func (in *instance) options(cfg *Config) *pebbledb.Options {
 		L0CompactionThreshold:       2 * compactionDepth, // pebble compacts at half this value
 		L0StopWritesThreshold:       stallDepth,
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, maxCompactions },
-		MaxOpenFiles:                256,
+		MaxOpenFiles:                cfg.maxOpenFiles,
 		Logger:                      logger,
 		EventListener: &pebbledb.EventListener{
-			BackgroundError: func(err error) { logger.Errorf("background: %v", err) },
-			DataCorruption:  func(info pebbledb.DataCorruptionInfo) { logger.Errorf("%s", info) },
+			BackgroundError: func(err error) {
+				// Pebble retries the compaction of a damaged table forever, and noteDamage has logged it.
+				if pebbledb.ExtractDataCorruptionInfo(err) == nil {
+					logger.Errorf("background: %v", err)
+				}
+			},
+			DataCorruption:  func(info pebbledb.DataCorruptionInfo) { in.noteDamage(cfg, info) },
 			WriteStallBegin: func(pebbledb.WriteStallBeginInfo) { in.setStalled(true) },
 			WriteStallEnd:   func() { in.setStalled(false) },
 		},
@@ -202,6 +209,13 @@ func (in *instance) close() error {
 		err = errors.Join(err, in.journal.close(in.db, &in.hot))
 	}
 	return errors.Join(err, in.db.Close())
+}
+
+// closeAfter closes an instance that has never served, after work that has ended with err. If the
+// disk has failed, it returns that failure, which is the cause of any other error.
+func (in *instance) closeAfter(err error) error {
+	closeErr := in.close()
+	return cmp.Or(in.failure(), err, closeErr)
 }
 
 // get returns a copy of the value at a pebble key, or nil if there is none.

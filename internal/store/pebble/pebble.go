@@ -45,11 +45,14 @@ type Config struct {
 	FS  vfs.FS           // default: the local file system
 	Now func() time.Time // default: time.Now
 	Log *slog.Logger     // default: no logging
+
+	maxOpenFiles int // default 256
 }
 
 func (c *Config) setDefaults() {
 	c.CacheBytes = cmp.Or(c.CacheBytes, 16<<20)
 	c.MemTableBytes = cmp.Or(c.MemTableBytes, 8<<20)
+	c.maxOpenFiles = cmp.Or(c.maxOpenFiles, 256)
 	c.Tick = cmp.Or(c.Tick, time.Second)
 	c.IdempotencyWindow = cmp.Or(c.IdempotencyWindow, store.DefaultIdempotencyWindow)
 	if c.FS == nil {
@@ -62,6 +65,9 @@ func (c *Config) setDefaults() {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
 }
+
+// path returns the path of an entry of c.Dir.
+func (c *Config) path(name string) string { return c.FS.PathJoin(c.Dir, name) }
 
 // Store is the embedded store. It implements store.Store, store.Groups, store.Tokens, store.Items,
 // store.IDLimits and store.Health.
@@ -106,6 +112,12 @@ func Open(cfg Config) (*Store, error) {
 	lock, err := pebbledb.LockDirectory(cfg.Dir, cfg.FS)
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w; it must be writable, and no other process may use it: stop that one, or use another directory", cfg.Dir, err)
+	}
+	if isSwapping(&cfg) || exists(&cfg, buildingDir) {
+		cfg.Log.Warn("a repair did not end, so the store keeps its old data", "command", repairCommand(cfg.Dir))
+		if err := undoRepair(&cfg); err != nil {
+			cfg.Log.Warn("the files of the repair remain", "error", err)
+		}
 	}
 	if err := checkUnfinished(&cfg); err != nil {
 		lock.Close()
@@ -180,7 +192,7 @@ func (in *instance) sinceOfUnknownKey(now time.Time) int64 {
 
 // unavailable wraps err in store.ErrUnavailable, which means that nothing was stored or read.
 func unavailable(err error) error {
-	return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
+	return fmt.Errorf("%w: %w", store.ErrUnavailable, explainDamage(err))
 }
 
 // makeDir creates dir and its parents, and syncs them so that they survive a power failure.

@@ -3,22 +3,18 @@ package pebble_test
 import (
 	"errors"
 	"fmt"
-	"math"
 	"path"
 	"reflect"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/pebble"
-	"gopush/internal/testkit/testenv"
 )
 
 // withoutMarker returns m without the marker of its manifest.
@@ -136,40 +132,6 @@ func TestRepairUsesFlushedJournal(t *testing.T) {
 	outdated := m.withoutMarker().with(flushed, beforeDeletion)
 	if got, err := pebble.Repair(t.Context(), smallConfig(outdated.newDisk(t))); err != nil || got.Messages != done.Messages {
 		t.Errorf("with an older copy of %s, Repair = %+v, %v, want %d messages", flushed, got, err, done.Messages)
-	}
-}
-
-// Whichever write of a repair fails, no node starts on its partial result, and a second repair
-// succeeds.
-func TestInterruptedRepairCanBeRepeated(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	r := newRecorder(t)
-	r.work(2)
-	m := r.snapshot().withoutMarker()
-	for n := int64(1); ; n++ {
-		f, disk := &faultInjector{kind: isChange, err: syscall.ENOSPC}, m.newDisk(t)
-		f.from.Store(n)
-		f.to.Store(math.MaxInt64)
-		_, first := pebble.Repair(t.Context(), smallConfig(errorfs.Wrap(disk, f)))
-
-		s, err := openQuiet(smallConfig(disk))
-		if first != nil && strings.HasSuffix(fmt.Sprint(err), "gopush repair --data data") {
-			if _, err := pebble.Repair(t.Context(), smallConfig(disk)); err != nil {
-				t.Fatalf("after write %d has failed, the second repair fails: %v", n, err)
-			}
-			s, err = openQuiet(smallConfig(disk))
-		}
-		if err != nil {
-			t.Fatalf("after write %d has failed: Open: %v", n, err)
-		}
-		if lost := m.countLost(t, s); lost > 0 {
-			t.Errorf("after write %d has failed, %d messages are lost", n, lost)
-		}
-		s.Close()
-		if first == nil {
-			return
-		}
 	}
 }
 

@@ -1,45 +1,49 @@
 package pebble
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
+
+	"gopush/internal/message"
 )
 
-// salvage collects the data of an incomplete store in a temporary database, and passes that to use.
-// It ignores the manifest, which in a slow copy names tables that the copy has missed, and no
-// longer names the older tables that hold the same data.
-func salvage(ctx context.Context, cfg *Config, use func(*exporter) error) (err error) {
+// salvage collects the intact data of the given files in a temporary database, and passes that to
+// use. It ignores the manifest, which in a slow copy lists tables that the copy has missed, and no
+// longer lists the older tables that hold the same data. The caller must remove buildingDir.
+func salvage(ctx context.Context, cfg *Config, files []string, use func(*exporter) error) (err error) {
 	scratch := *cfg
-	scratch.Dir = cfg.FS.PathJoin(cfg.Dir, "salvaged")
-	if err := cfg.FS.RemoveAll(scratch.Dir); err != nil {
-		return err
-	}
+	scratch.Dir = cfg.FS.PathJoin(cfg.Dir, buildingDir, "salvaged")
 	s := &salvager{in: &instance{fence: newFence(cfg.FS, 0)}}
-	defer func() {
-		err = errors.Join(err, s.in.close())
-		if cause := s.in.failure(); cause != nil {
-			err = cause // The disk failure is the cause of any other error, so report it instead.
-		}
-		err = errors.Join(err, cfg.FS.RemoveAll(scratch.Dir))
-	}()
+	defer func() { err = s.in.closeAfter(err) }()
 	if err := s.in.openDB(&scratch, nil); err != nil {
-		return err
+		return fmt.Errorf("create a temporary database: %w", err)
+	}
+	s.exporter = exporter{cfg.Dir, s.in.db}
+	s.batch = s.in.db.NewBatch()
+	defer s.batch.Close()
+
+	if err := s.readTables(ctx, cfg, files); err != nil {
+		return fmt.Errorf("read the tables: %w", err)
+	}
+	if err := s.readJournals(ctx, cfg, files); err != nil {
+		return fmt.Errorf("read the journals: %w", err)
 	}
 
-	s.exporter, s.batch = exporter{cfg.Dir, s.in.db}, s.in.db.NewBatch()
-	defer s.batch.Close()
-	if err := s.readFiles(ctx, cfg); err != nil {
-		return err
+	// An idempotency key whose message is lost would make the node drop the retry of its push.
+	if err := s.in.db.DeleteRange([]byte{idemPrefix}, []byte{idemPrefix + 1}, pebbledb.NoSync); err != nil {
+		return fmt.Errorf("delete the idempotency keys: %w", err)
 	}
-	for _, step := range []func() error{s.mendFormat, s.mendMessages, s.mendGroups} {
-		if err := errors.Join(context.Cause(ctx), step(), s.commit()); err != nil {
-			return err
-		}
+	if err := s.mendFormat(); err != nil {
+		return fmt.Errorf("mend the format: %w", err)
+	}
+	if err := s.mendMessages(ctx); err != nil {
+		return fmt.Errorf("mend the messages: %w", err)
+	}
+	if err := s.mendGroups(); err != nil {
+		return fmt.Errorf("mend the groups: %w", err)
 	}
 	return use(&s.exporter)
 }
@@ -54,7 +58,18 @@ type salvager struct {
 
 // set adds an entry to the database. Reads see it at the latest after the next call of commit.
 func (s *salvager) set(name, value []byte) error {
-	return errors.Join(s.batch.Set(name, value, nil), s.commitIfFull())
+	if err := s.batch.Set(name, value, nil); err != nil {
+		return err
+	}
+	return s.commitIfFull()
+}
+
+// delete is like set, but removes an entry.
+func (s *salvager) delete(name []byte) error {
+	if err := s.batch.Delete(name, nil); err != nil {
+		return err
+	}
+	return s.commitIfFull()
 }
 
 func (s *salvager) commitIfFull() error {
@@ -66,37 +81,43 @@ func (s *salvager) commitIfFull() error {
 
 func (s *salvager) commit() error {
 	defer s.batch.Reset()
-	return errors.Join(s.in.db.Apply(s.batch, pebbledb.NoSync), s.in.failure())
+	if err := s.in.db.Apply(s.batch, pebbledb.NoSync); err != nil {
+		return err
+	}
+	return s.in.failure()
 }
 
-// readFiles adds the entries of all tables in cfg.Dir, and then those of the journals.
-func (s *salvager) readFiles(ctx context.Context, cfg *Config) error {
-	names, err := cfg.FS.List(cfg.Dir)
+// readTables adds the entries of the tables among the given files.
+func (s *salvager) readTables(ctx context.Context, cfg *Config, files []string) error {
+	if err := mergeTables(ctx, cfg, files, s.set); err != nil {
+		return err
+	}
+	return s.commit()
+}
+
+// readJournals applies the intact records of the journals among the given files.
+func (s *salvager) readJournals(ctx context.Context, cfg *Config, files []string) error {
+	journals, err := findJournals(cfg.FS, cfg.Dir, files, s.in.db)
 	if err != nil {
 		return err
 	}
-	if err := mergeTables(ctx, cfg, names, s.set); err != nil {
-		return err
-	}
-	if err := s.commit(); err != nil {
-		return err
+	apply := func(batch []byte) error {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		if err := applyBatch(batch, s.in.db); err != nil {
+			return err
+		}
+		return s.in.failure()
 	}
 
-	journals, err := findJournals(cfg.FS, cfg.Dir, names, s.in.db)
-	if err != nil {
-		return err
-	}
 	for _, n := range salvageableJournals(journals) {
-		_, err := journals.replayOne(n, func(batch []byte) error {
-			return errors.Join(context.Cause(ctx), applyBatch(batch, s.in.db), s.in.failure())
-		})
+		err := journals.eachRecord(n, func(record []byte, _ bool) error { return splitRecord(record, apply) })
 		if err != nil && !isDamage(err) {
 			return fmt.Errorf("%s: %w", journalName(n), err)
 		}
 	}
-
-	// An idempotency key whose message is lost would make the node drop the retry of its push.
-	return s.in.db.DeleteRange([]byte{idemPrefix}, []byte{idemPrefix + 1}, pebbledb.NoSync)
+	return nil
 }
 
 // salvageableJournals returns the numbers of the needed journals, preceded by those of flushed
@@ -121,7 +142,7 @@ func (s *salvager) mendFormat() error {
 		return err
 	}
 	if value == nil {
-		return s.set(formatKey(), formatValue(metaFormat, 0))
+		return s.in.db.Set(formatKey(), formatValue(metaFormat, 0), pebbledb.NoSync)
 	}
 	var format int64
 	if _, err := readVarints(value, &format, &s.created); err != nil {
@@ -142,51 +163,80 @@ func (s *salvager) record(key string) (*record, error) {
 
 // mendMessages makes the records of keys cover all messages, because an export finds messages
 // through their records. It drops the messages that a record shows to have been removed.
-func (s *salvager) mendMessages() error {
-	var prefix []byte // of the messages of the current key
-	var old, mended record
-	save := func() error {
-		if mended.count == 0 {
-			return nil
-		}
-		mended.added = max(mended.added, mended.count)
-		return s.set(recordKey(mended.key), mended.encode(nil))
+func (s *salvager) mendMessages(ctx context.Context) error {
+	iter, err := newPrefixIter(s.in.db, []byte{messagePrefix})
+	if err != nil {
+		return err
 	}
+	defer iter.Close()
 
-	err := s.each([]byte{messagePrefix}, func(name, _ []byte) error {
-		if !isValidEntryName(name) {
+	for iter.First(); iter.Valid(); {
+		if err := context.Cause(ctx); err != nil {
+			return err
+		}
+		if !isValidEntryName(iter.Key()) {
 			return errCorrupt
 		}
-		if prefix == nil || !bytes.HasPrefix(name, prefix) {
-			key, _ := splitName(name)
-			r, err := s.record(key)
-			if err := errors.Join(err, save()); err != nil {
-				return err
-			}
-			prefix, old, mended = appendKeyed(nil, messagePrefix, key), *r, *r
-			mended.count = 0
+		key, _ := splitName(iter.Key())
+		if err := s.mendKey(iter, key); err != nil {
+			return fmt.Errorf("key %q: %w", key, err)
+		}
+	}
+	if err := iter.Error(); err != nil {
+		return err
+	}
+	return s.commit()
+}
+
+// mendKey mends the record of one key, and moves iter past the key's messages.
+func (s *salvager) mendKey(iter *pebbledb.Iterator, key string) error {
+	old, err := s.record(key)
+	if err != nil {
+		return err
+	}
+	mended := *old
+	mended.count = 0
+
+	err = visitPrefix(iter, appendKeyed(nil, messagePrefix, key), func(name, value []byte) error {
+		m, err := decodeMessage(idOf(name), value)
+		if err != nil {
+			return err
+		}
+		wasTrimmed := m.ID < old.first
+		wasEmptied := old.count == 0 && m.ID <= old.last
+		if wasTrimmed || wasEmptied {
+			return s.delete(name)
 		}
 
-		id := idOf(name)
-		if wasRemoved := id < old.first || old.count == 0 && id <= old.last; wasRemoved {
-			return errors.Join(s.batch.Delete(name, nil), s.commitIfFull())
-		}
-		mended.exists, mended.count, mended.last = 1, mended.count+1, max(mended.last, id)
+		mended.count++
+		mended.last = max(mended.last, m.ID)
+		mended.isStream = m.Meta.StreamKind() != message.NoStream
 		return nil
 	})
-	return errors.Join(err, save())
+	if err != nil || mended.count == 0 {
+		return err
+	}
+
+	mended.exists = 1
+	mended.added = max(mended.added, mended.count)
+	return s.set(recordKey(key), mended.encode(nil))
 }
 
 // mendGroups makes sure that the record of each key with consumer groups says so. An export does
 // not need their exact number.
 func (s *salvager) mendGroups() error {
-	return s.each([]byte{groupPrefix}, func(name, _ []byte) error {
+	err := s.each([]byte{groupPrefix}, func(name, _ []byte) error {
 		key, _ := splitName(name)
 		r, err := s.record(key)
 		if err != nil || r.groups > 0 {
 			return err
 		}
-		r.exists, r.groups = 1, 1
+		r.exists = 1
+		r.groups = 1
 		return s.set(recordKey(key), r.encode(nil))
 	})
+	if err != nil {
+		return err
+	}
+	return s.commit()
 }

@@ -4,24 +4,20 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/sstable"
 )
 
 // mergeTables reads the tables among the given files of cfg.Dir without a manifest. It calls set
 // with the newest value of each entry that is not deleted, in the order of the pebble keys. It
-// skips tables that are cut off or damaged.
+// skips the blocks that are damaged.
 //
 // Sequence numbers say which value is the newest. A compaction into the lowest level sets them to
 // zero, so a value from a table that this compaction has replaced can win over a newer one.
 func mergeTables(ctx context.Context, cfg *Config, names []string, set func(name, value []byte) error) error {
-	opts := new(pebbledb.Options)
-	opts.EnsureDefaults()
-	m := &tableMerger{cfg: cfg, options: opts.MakeReaderOptions()}
+	m := &tableMerger{cfg: cfg}
 	defer func() {
 		for _, t := range m.open {
 			t.close()
@@ -31,11 +27,11 @@ func mergeTables(ctx context.Context, cfg *Config, names []string, set func(name
 		if !isTableName(name) {
 			continue
 		}
-		if err := m.add(ctx, name); err != nil && !isDamage(err) {
+		if err := m.add(ctx, name); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	slices.SortFunc(m.waiting, func(a, b *table) int { return bytes.Compare(a.key.UserKey, b.key.UserKey) })
+	slices.SortFunc(m.waiting, func(a, b waitingTable) int { return bytes.Compare(a.start, b.start) })
 	slices.SortFunc(m.ranges, func(a, b deletedRange) int { return bytes.Compare(a.start, b.start) })
 
 	var last []byte
@@ -44,14 +40,17 @@ func mergeTables(ctx context.Context, cfg *Config, names []string, set func(name
 		if t == nil || err != nil {
 			return err
 		}
-		if !bytes.Equal(t.key.UserKey, last) {
-			last = append(last[:0], t.key.UserKey...)
-			if !m.isDeleted(t.key) {
-				err = set(t.key.UserKey, t.value)
+
+		isNewest := !bytes.Equal(t.key.UserKey, last)
+		last = append(last[:0], t.key.UserKey...)
+		if isNewest && !m.isDeleted(t.key) {
+			if err := set(t.key.UserKey, t.value); err != nil {
+				return err
 			}
 		}
-		if err := errors.Join(err, t.advance(false)); err != nil {
-			return err
+
+		if err := t.advance(); err != nil {
+			return fmt.Errorf("%s: %w", t.name, err)
 		}
 	}
 }
@@ -59,13 +58,18 @@ func mergeTables(ctx context.Context, cfg *Config, names []string, set func(name
 // tableMerger reads many tables in the order of their entries. A table is open only while the
 // position is within its range, so a large store needs no more memory than a small one.
 type tableMerger struct {
-	cfg     *Config
-	options sstable.ReaderOptions
+	cfg *Config
 
-	waiting []*table       // tables that begin after the position, ordered by their first entry
+	waiting []waitingTable // tables that begin after the position, ordered by their first entry
 	open    []*table       // tables that the position has reached
 	ranges  []deletedRange // ranges that begin after the position, ordered by their start
 	active  []deletedRange // ranges that the position has reached
+}
+
+// waitingTable is a table that is not open yet.
+type waitingTable struct {
+	name  string
+	start []byte // the pebble key of its first entry
 }
 
 // deletedRange deletes the entries in [start, end) with lower sequence numbers.
@@ -74,52 +78,19 @@ type deletedRange struct {
 	seq        pebbledb.SeqNum
 }
 
-// add checks a table, and notes its first entry and its deleted ranges.
+// add notes the first entry and the deleted ranges of a table.
 func (m *tableMerger) add(ctx context.Context, name string) error {
-	t := &table{name: name}
+	t, err := openTable(ctx, m.cfg, name)
+	if err != nil {
+		return err
+	}
 	defer t.close()
-	if err := m.openTable(ctx, t); err != nil {
-		return err
-	}
-	if err := t.reader.ValidateBlockChecksums(); err != nil {
-		return err
-	}
+
+	m.ranges = append(m.ranges, t.ranges...)
 	if !t.hasEnded {
-		m.waiting = append(m.waiting, &table{name: name, key: t.key.Clone()})
+		m.waiting = append(m.waiting, waitingTable{name, bytes.Clone(t.key.UserKey)})
 	}
-
-	iter, err := t.reader.NewRawRangeDelIter(ctx, sstable.NoFragmentTransforms, sstable.NoReadEnv)
-	if iter == nil || err != nil {
-		return err
-	}
-	defer iter.Close()
-	span, err := iter.First()
-	for ; span != nil; span, err = iter.Next() {
-		m.ranges = append(m.ranges, deletedRange{bytes.Clone(span.Start), bytes.Clone(span.End), span.LargestSeqNum()})
-	}
-	return err
-}
-
-// openTable opens t at its first entry. The caller must close t, also after an error.
-func (m *tableMerger) openTable(ctx context.Context, t *table) error {
-	if err := context.Cause(ctx); err != nil {
-		return err
-	}
-	file, err := m.cfg.FS.Open(m.cfg.FS.PathJoin(m.cfg.Dir, t.name))
-	if err != nil {
-		return err
-	}
-	readable, err := sstable.NewSimpleReadable(file)
-	if err == nil {
-		t.reader, err = sstable.NewReader(ctx, readable, m.options)
-	}
-	if err != nil {
-		return errors.Join(err, file.Close())
-	}
-	if t.iter, err = t.reader.NewIter(sstable.NoTransforms, nil, nil, sstable.AssertNoBlobHandles); err != nil {
-		return err
-	}
-	return t.advance(true)
+	return nil
 }
 
 // next returns the table whose current entry comes first, or nil after the last entry.
@@ -135,15 +106,20 @@ func (m *tableMerger) next(ctx context.Context) (*table, error) {
 		if len(m.open) > 0 {
 			first = slices.MinFunc(m.open, compareTables)
 		}
-		if len(m.waiting) == 0 || first != nil && bytes.Compare(first.key.UserKey, m.waiting[0].key.UserKey) < 0 {
+		if len(m.waiting) == 0 {
+			return first, nil
+		}
+		waiting := m.waiting[0]
+		if first != nil && bytes.Compare(first.key.UserKey, waiting.start) < 0 {
 			return first, nil
 		}
 
-		t := m.waiting[0]
-		m.open, m.waiting = append(m.open, t), m.waiting[1:]
-		if err := m.openTable(ctx, t); err != nil {
-			return nil, fmt.Errorf("%s: %w", t.name, err)
+		t, err := openTable(ctx, m.cfg, waiting.name)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", waiting.name, err)
 		}
+		m.open = append(m.open, t)
+		m.waiting = m.waiting[1:]
 	}
 }
 
@@ -162,49 +138,11 @@ func compareTables(a, b *table) int {
 // in the order of the entries.
 func (m *tableMerger) isDeleted(key pebbledb.InternalKey) bool {
 	for len(m.ranges) > 0 && bytes.Compare(m.ranges[0].start, key.UserKey) <= 0 {
-		m.active, m.ranges = append(m.active, m.ranges[0]), m.ranges[1:]
+		m.active = append(m.active, m.ranges[0])
+		m.ranges = m.ranges[1:]
 	}
 	m.active = slices.DeleteFunc(m.active, func(r deletedRange) bool { return bytes.Compare(r.end, key.UserKey) <= 0 })
 
 	hasValue := key.Kind() == pebbledb.InternalKeyKindSet || key.Kind() == pebbledb.InternalKeyKindSetWithDelete
 	return !hasValue || slices.ContainsFunc(m.active, func(r deletedRange) bool { return r.seq > key.SeqNum() })
-}
-
-// table is a file of pebble, with a position in it.
-type table struct {
-	name   string
-	reader *sstable.Reader
-	iter   sstable.Iterator
-
-	// The current entry is valid until the next call of advance.
-	key      pebbledb.InternalKey
-	value    []byte
-	hasEnded bool
-}
-
-// advance moves to the next entry, or to the first one.
-func (t *table) advance(toFirst bool) (err error) {
-	move := t.iter.Next
-	if toFirst {
-		move = t.iter.First
-	}
-	entry := move()
-	if entry == nil {
-		t.hasEnded = true
-		return t.iter.Error()
-	}
-	t.key = entry.K
-	t.value, _, err = entry.Value(nil)
-	return err
-}
-
-// close releases the table. It ignores errors, because the file was only read.
-func (t *table) close() {
-	if t.iter != nil {
-		_ = t.iter.Close()
-	}
-	if t.reader != nil {
-		_ = t.reader.Close()
-	}
-	t.iter, t.reader = nil, nil
 }
