@@ -1,6 +1,15 @@
 // This file has all that the element knows about Turbo 8 and htmx 2 and 4.
 
-import { emit, findAll, isElement, matches } from "./dom.js";
+import {
+  emit,
+  findAll,
+  idOf,
+  inertDocument,
+  isElement,
+  matches,
+  parseDocument,
+  removeParserDifferences,
+} from "./dom.js";
 import { beginSaving, textField } from "./fields.js";
 
 /** @import { Activity } from "./activity.js" */
@@ -20,6 +29,8 @@ export class Libraries {
   #unsettled = [];
   /** @type {WeakSet<object>} */
   #previews = new WeakSet();
+  /** @type {Element[]} copies of the regions in the last response that had any */
+  #arrivals = [];
 
   /**
    * @param {Activity} activity
@@ -32,6 +43,11 @@ export class Libraries {
     this.#watchTurbo();
     this.#watchHtmx2();
     this.#watchHtmx4();
+
+    listen("turbo:before-render", ({ detail }) => this.#noteArrivals(detail.newBody));
+    listen("turbo:before-frame-render", ({ detail }) => this.#noteArrivals(detail.newFrame));
+    listen("htmx:beforeSwap", ({ detail }) => this.#noteArrivals(detail.serverResponse));
+    listen("htmx:before:swap", ({ detail }) => this.#noteArrivals(detail.ctx.text));
 
     // For CSS transitions, htmx first gives a new element the attributes of the old one.
     for (const type of ["htmx:afterSettle", "htmx:after:settle"]) {
@@ -63,6 +79,33 @@ export class Libraries {
       swap.finally(() => this.#endInserting());
     }
     return true;
+  }
+
+  /**
+   * Returns an element as it was in a library's response. The inline scripts of that response run
+   * before the element starts, and may already have added widgets.
+   * @param {Element} element
+   */
+  takeOriginal(element) {
+    const index = this.#arrivals.findIndex(
+      (other) =>
+        idOf(other) === idOf(element) &&
+        other.getAttribute("token") === element.getAttribute("token"),
+    );
+    return index < 0 ? undefined : this.#arrivals.splice(index, 1)[0];
+  }
+
+  /** @param {Element | string | undefined} response */
+  #noteArrivals(response) {
+    const root =
+      typeof response === "string"
+        ? response.includes("<gopush-live") && parseDocument(response).body
+        : response;
+    const regions = root ? findAll(root, "gopush-live") : [];
+    if (regions.length === 0) return;
+
+    this.#arrivals = regions.map((region) => inertDocument().importNode(region, true));
+    this.#arrivals.forEach(removeParserDifferences);
   }
 
   #watchTurbo() {

@@ -100,6 +100,9 @@ export class Schedule {
   async #run() {
     if (!this.#mayRun()) return;
 
+    const hasRested = performance.now() > this.#notBefore + maxPause;
+    if (hasRested) this.#pause = minPause;
+
     this.#dueAt = Infinity;
     this.#isRunning = true;
     const { duration, retryAfter } = await this.#refresh();
