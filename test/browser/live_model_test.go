@@ -17,10 +17,10 @@ import (
 // TestLivePageKeepsItsPromise mixes random changes, faults and actions of the user. After each
 // round, the page must show a fresh rendering, and have each typed text in its own record.
 func TestLivePageKeepsItsPromise(t *testing.T) {
-	// This makes 15 rounds in CI, and 240 in the release check.
-	rounds := testenv.Seeds(60)
-	if testenv.RunsRepetitions() && rounds >= 60 {
-		rounds *= 4
+	// This makes 20 rounds in CI, and 240 in the release check.
+	rounds := testenv.Seeds(80)
+	if rounds >= 80 {
+		rounds *= 3
 	}
 	forEachCase(t, liveLibraries(), func(t *testing.T, b *browser, library string) {
 		m := &liveModel{random: rand.New(rand.NewPCG(testenv.Seed(t), uint64(len(library))))}
@@ -32,7 +32,12 @@ func TestLivePageKeepsItsPromise(t *testing.T) {
 		steps := m.steps()
 		var names, history []string
 		for range rounds {
-			for range 1 + m.random.IntN(3) {
+			// A step can make up for the one before it, so each is first checked alone.
+			length := 1
+			if len(history) >= len(steps) {
+				length = 1 + m.random.IntN(4)
+			}
+			for range length {
 				// Each step occurs once before any is repeated, so that a short run has them all.
 				if len(names) == 0 {
 					names = slices.Sorted(maps.Keys(steps))
@@ -65,6 +70,13 @@ func (m *liveModel) steps() map[string]func() {
 	return map[string]func(){
 		"signal": func() {
 			m.mutate()
+			m.signal()
+		},
+		"removal of a draft's record": func() {
+			name := m.page.evaluate(fmt.Sprintf("model.type(%d)", m.random.IntN(1000)))
+			m.records = slices.DeleteFunc(m.records, func(r liveRecord) bool { return strings.HasSuffix(name, fmt.Sprint(" ", r.id)) })
+			m.add()
+			m.commit()
 			m.signal()
 		},
 		"lost push": func() {

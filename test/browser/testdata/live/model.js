@@ -18,6 +18,7 @@ window.model = {
     if (!drafts.has(focused)) drafts.set(focused, versionOf(row));
     field.focus();
     field.value = focused;
+    return focused;
   },
 
   clear() {
