@@ -29,7 +29,8 @@ import { followPresence, type PresenceData } from "./presence.js";
 import { disablePush, type PushOptions } from "./push.js";
 import { Replica } from "./replica.js";
 import { Resumer, toCursor } from "./resume.js";
-import { readStream, stopStream, type StreamState } from "./stream.js";
+import type { StreamState } from "./stream-content.js";
+import { readStream, stopStream } from "./stream.js";
 
 /** The number of keys that the node counts in one request. */
 const maxCountedKeys = 100;

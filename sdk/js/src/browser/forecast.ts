@@ -4,30 +4,6 @@ import { isRead, type Counts, type InboxList } from "./marks.js";
 /** The number of messages at which the node stops counting. */
 const maxCount = 10000;
 
-/**
- * A node sends a forecast with its counts, so that a page can count new messages without asking
- * again. Times are in Unix milliseconds by the node's clock.
- */
-export interface Forecast {
-  user?: string;
-  /** The counts include the messages up to this ID. */
-  newest: string;
-  /** No message up to this ID is unread. */
-  floor: string;
-  /** The place of the oldest unread message that has a name. */
-  named?: string;
-  now: number;
-  /** The earliest expiry among the messages above the floor. */
-  expires?: number;
-  /** How many messages can arrive before the key's limit removes one above the floor. */
-  room?: number;
-  /** The weights of the messages that the limit will then remove, up to the ID `trims_end`. */
-  trims?: string;
-  trims_end?: string;
-  /** The page sets this once its counts are only an estimate. */
-  isUncertain?: boolean;
-}
-
 /** Returns 2 for an unseen message, 1 for another unread one, and otherwise 0. */
 function weigh(message: Entry, counts: Counts): number {
   if (message.isArchived || isRead(message, counts)) return 0;

@@ -4,9 +4,10 @@ import { countLive, CountTimer } from "./forecast.js";
 import type { Notice } from "./key.js";
 import { addLive, covers, isBefore, merge, placedMessages, placeOf, type Entry } from "./list.js";
 import type { Live, State } from "./live.js";
-import { isRead, maxIDs, predict, sendChange } from "./marks.js";
+import { isRead, maxIDs, predict } from "./marks.js";
 import type { Change, Counts, InboxList, Mark, Outcome } from "./marks.js";
 import { fromWire, type Message, type WirePublication } from "./message.js";
+import { sendChange } from "./send-change.js";
 
 /** The view "inbox" has the messages that are not archived, and "unread" the unread ones of those. */
 export type InboxView = "inbox" | "unread" | "archived";

@@ -27,4 +27,4 @@ export type { AppStorage, Options } from "./options.js";
 export type { Phone } from "./phones.js";
 export type { PresenceData } from "./presence.js";
 export type { PushOptions } from "./push.js";
-export type { StreamData, StreamEnd, StreamState } from "./stream.js";
+export type { StreamData, StreamEnd, StreamState } from "./stream-content.js";

@@ -1,15 +1,16 @@
 import type {
+  Centrifuge,
   ClientInfo,
   PublicationContext,
   StreamPosition,
   SubscribedContext,
   Subscription,
 } from "centrifuge";
-import type { Connection } from "./connection.js";
 import { fromCentrifuge, fromEnd, wrapError, type GopushError } from "./error.js";
 import { backoff, callSafely, interrupted, loading, type State } from "./live.js";
 import type { Change, Counts, Outcome } from "./marks.js";
 import { toMember, toMessage, type Member, type Message, type Version } from "./message.js";
+import type { Options } from "./options.js";
 import type { Part } from "./stream-content.js";
 
 /** A notice from the node: changed marks or counts, deleted messages, or a part of a stream. */
@@ -41,10 +42,18 @@ export interface KeyListener {
   onMember?(member: Member, hasJoined: boolean): void;
 }
 
+/** The part of a connection that its keys use. */
+interface KeyConnection {
+  readonly state: State;
+  readonly centrifuge: Centrifuge;
+  readonly options: Options;
+  readonly serverKeys: ReadonlyMap<string, unknown>;
+}
+
 /** A Key passes the events of one subscription to its listeners. */
 export class Key {
   readonly listeners = new Set<KeyListener>();
-  readonly #connection: Connection;
+  readonly #connection: KeyConnection;
   readonly #name: string;
   #state: State = loading;
   #subscription?: Subscription;
@@ -60,7 +69,7 @@ export class Key {
   /** Counts the attempts to subscribe, so that an attempt can notice that it is outdated. */
   #attempt = 0;
 
-  constructor(connection: Connection, name: string) {
+  constructor(connection: KeyConnection, name: string) {
     this.#connection = connection;
     this.#name = name;
     if (connection.serverKeys.has(name)) {

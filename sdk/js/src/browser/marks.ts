@@ -1,6 +1,3 @@
-import type { Connection } from "./connection.js";
-import { GopushError } from "./error.js";
-import type { Forecast } from "./forecast.js";
 import { covers, isBefore, placeOf, type Entry, type List } from "./list.js";
 
 /** The number of messages that the node marks or lists in one request. */
@@ -17,6 +14,30 @@ const flags = {
 };
 
 export type Mark = keyof typeof flags;
+
+/**
+ * A node sends a forecast with its counts, so that a page can count new messages without asking
+ * again. Times are in Unix milliseconds by the node's clock.
+ */
+export interface Forecast {
+  user?: string;
+  /** The counts include the messages up to this ID. */
+  newest: string;
+  /** No message up to this ID is unread. */
+  floor: string;
+  /** The place of the oldest unread message that has a name. */
+  named?: string;
+  now: number;
+  /** The earliest expiry among the messages above the floor. */
+  expires?: number;
+  /** How many messages can arrive before the key's limit removes one above the floor. */
+  room?: number;
+  /** The weights of the messages that the limit will then remove, up to the ID `trims_end`. */
+  trims?: string;
+  trims_end?: string;
+  /** The page sets this once its counts are only an estimate. */
+  isUncertain?: boolean;
+}
 
 /** A user's state in a key. A node of version 0.4.0 reports only the required members. */
 export interface Counts {
@@ -44,6 +65,8 @@ export interface Change {
   seen?: string;
   mute?: boolean | string;
 }
+
+export type Outcome = "pending" | "applied" | "failed";
 
 export function isRead(message: Entry, { acknowledged }: Counts): boolean {
   return message.isRead ?? !isBefore(acknowledged, placeOf(message));
@@ -82,39 +105,4 @@ export function predict(
   );
   if (mute !== undefined) counts.muted_until = mute === true ? forEver : mute || undefined;
   return { ...list, messages, counts };
-}
-
-/** Sends a change. Until the node has answered, all inboxes of the key show its prediction. */
-export async function sendChange(connection: Connection, change: Change): Promise<void> {
-  const { changes } = connection;
-  const sent = call(connection, change);
-  changes.add(change);
-  connection.emit(change.key, (listener) => listener.onChange?.(change, "pending"));
-  let outcome: Outcome = "failed";
-  let counts: Counts | undefined;
-  try {
-    counts = await sent;
-    outcome = "applied";
-  } finally {
-    changes.delete(change);
-    connection.emit(change.key, (listener) => listener.onChange?.(change, outcome, counts));
-  }
-}
-
-export type Outcome = "pending" | "applied" | "failed";
-
-/** Makes the calls for a change. The node applies the calls of a connection in order. */
-async function call(connection: Connection, change: Change): Promise<Counts> {
-  const method = change.id ? "gopush.ack" : "gopush.mark";
-  const timeout = connection.options.centrifuge?.timeout ?? 5000;
-  if (connection.state.status !== "live")
-    await connection.call(method, (centrifuge) => centrifuge.ready(timeout));
-  // An older node would pass the call to the app's RPC hook.
-  if (!change.id && !connection.isCurrent)
-    throw new GopushError("not_enabled", "marks and mutes need nodes of version 0.5.0");
-  const ids = change.ids && [...change.ids];
-  const calls = [];
-  do calls.push(connection.rpc<Counts>(method, { ...change, ids: ids?.splice(0, maxIDs) }));
-  while (ids?.length);
-  return (await Promise.all(calls)).at(-1)!;
 }

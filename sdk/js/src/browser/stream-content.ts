@@ -1,6 +1,19 @@
 import type { GopushError } from "./error.js";
-import { interrupted } from "./live.js";
-import type { StreamData, StreamEnd, StreamState } from "./stream.js";
+import { interrupted, type State } from "./live.js";
+
+export interface StreamData<T = unknown> {
+  /** The values of a JSON stream, or the pieces of a text stream, in order. */
+  chunks: T[];
+  /** The chunks that are strings, joined. */
+  text: string;
+}
+
+/** Why a stream has ended: its writer closed it, a reader stopped it, or its writer died. */
+export type StreamEnd = "complete" | "stopped" | "abandoned";
+
+export type StreamState<T = unknown> =
+  | (State<StreamData<T>> & { end?: undefined })
+  | ({ status: "ended"; end: StreamEnd; error?: undefined } & StreamData<T>);
 
 /** The data of a stream between two offsets. The manual's reference of streams has the details. */
 export interface Part {

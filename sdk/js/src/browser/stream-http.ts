@@ -4,8 +4,7 @@ import { wrapError } from "./error.js";
 import { authorize } from "./http.js";
 import { backoff } from "./live.js";
 import { resolveURL, type Options } from "./options.js";
-import type { Content, Part } from "./stream-content.js";
-import type { StreamEnd } from "./stream.js";
+import type { Content, Part, StreamEnd } from "./stream-content.js";
 
 const requestMilliseconds = 30000; // how long a link may be silent before it counts as dead
 const pollMilliseconds = 50; // the pause between two polls, in which further appends gather

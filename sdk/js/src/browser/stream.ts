@@ -1,23 +1,9 @@
 import type { Connection } from "./connection.js";
 import { GopushError, wrapError, type ErrorCode } from "./error.js";
-import { backoff, type State } from "./live.js";
+import { backoff } from "./live.js";
 import type { Options } from "./options.js";
-import { Content } from "./stream-content.js";
+import { Content, type StreamState } from "./stream-content.js";
 import { readOverSocket, stopOverSocket } from "./stream-socket.js";
-
-export interface StreamData<T = unknown> {
-  /** The values of a JSON stream, or the pieces of a text stream, in order. */
-  chunks: T[];
-  /** The chunks that are strings, joined. */
-  text: string;
-}
-
-/** Why a stream has ended: its writer closed it, a reader stopped it, or its writer died. */
-export type StreamEnd = "complete" | "stopped" | "abandoned";
-
-export type StreamState<T = unknown> =
-  | (State<StreamData<T>> & { end?: undefined })
-  | ({ status: "ended"; end: StreamEnd; error?: undefined } & StreamData<T>);
 
 // A stream reports the end of its access with the same codes on the connection and over HTTP.
 const accessCodes: Partial<Record<ErrorCode, ErrorCode>> = {
