@@ -30,6 +30,13 @@ goroot=$(go env GOROOT)
 [ -f "$goroot/LICENSE" ] || goroot=$goroot/src/vendor/golang.org/x/net
 print_notices "$goroot" Go || fail "$goroot"
 
+# The binary embeds the bell's script if that has been built. The script ends with its licences.
+bell=sdk/js/embedded/gopush.js
+if [ -f $bell ]; then
+	printf '\n======== gopush.js: licences\n\n'
+	sed -n '/^\/\*! gopush is licensed/,$p' $bell | grep '' || fail $bell
+fi
+
 # Each line has a module, its folder, and the path of a linked package below that folder.
 format='{{with .Module}}{{if not .Main}}{{.Path}}@{{.Version}}|{{.Dir}}|{{slice $.Dir (len .Dir)}}{{end}}{{end}}'
 packages=$(go list -deps -f "$format" ./cmd/gopush)

@@ -119,7 +119,8 @@ updateCopies() {
 buildSDK() {
 	modules sdk/js "the dependencies of the JavaScript package"
 	output=$sdk/dist/cjs/package.json # the build writes this file last
-	if [ -f "$output" ] && [ -z "$(find "$sdk/src" "$sdk/scripts" "$sdk"/*.json "$sdk"/*.js -newer "$output")" ]; then
+	if [ -f "$output" ] && [ -f "$sdk/embedded/gopush.js" ] &&
+		[ -z "$(find "$sdk/src" "$sdk/scripts" "$sdk"/*.json "$sdk"/*.js -newer "$output")" ]; then
 		echo "found    $sdk/dist (the JavaScript package)"
 		return
 	fi

@@ -92,14 +92,17 @@ func TestContainerfileCopiesAllSources(t *testing.T) {
 	}
 	for _, dir := range strings.Fields(string(dirs)) {
 		relative, err := filepath.Rel(root, dir)
-		if top, _, _ := strings.Cut(relative, string(filepath.Separator)); err != nil || !copied[top] {
+		folder := relative
+		for folder != "." && !copied[folder] {
+			folder = filepath.Dir(folder)
+		}
+		if err != nil || !copied[folder] {
 			t.Errorf("gopush needs %s, which the Containerfile does not copy: %v", relative, copied)
 		}
 	}
 }
 
-// The tests of the Containerfile also cover the image for platforms, which lacks gopush.js and
-// differs in three further lines.
+// The tests of the Containerfile also cover the image for platforms, which differs in three lines.
 func TestContainerfileForPlatformsHasNoVolume(t *testing.T) {
 	t.Parallel()
 	instructions := func(name string) string {
@@ -107,8 +110,8 @@ func TestContainerfileForPlatformsHasNoVolume(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, rest, _ := strings.Cut(string(text), "\nFROM docker.io/library/golang")
-		return strings.Replace(rest, "COPY --from=element /src/dist/gopush.js /gopush.js\n", "", 1)
+		_, rest, _ := strings.Cut(string(text), "\nFROM ")
+		return rest
 	}
 	before, after, hasVolume := strings.Cut(instructions("Containerfile"), "VOLUME /data\nENV GOPUSH_DATA=/data\nEXPOSE 6969 6970 6971\n")
 	want := before + "ENV GOPUSH_DATA=/data GOPUSH_STORE=postgres PORT=8080\nEXPOSE 8080\n" + after

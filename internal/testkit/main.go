@@ -29,10 +29,14 @@ func Main(m *testing.M) {
 // packages that check the resident memory of a node.
 func MainWithDefaultGC(m *testing.M) {
 	debug.SetGCPercent(gcPercent)
-	_, err := server.Build()
-	// Quick tests use no JavaScript, and the Makefile compiles the package for its other runs.
-	if err == nil && testenv.SelectsByName() {
+	// Quick tests use no JavaScript, and the Makefile compiles the package for its other runs. The
+	// package comes first, because the binary embeds its bell.
+	var err error
+	if testenv.SelectsByName() {
 		err = server.RefreshJavaScript()
+	}
+	if err == nil {
+		_, err = server.Build()
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

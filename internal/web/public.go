@@ -10,7 +10,6 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
 	"gopush/internal/wire/http1"
-	"gopush/sdk/js/src/live"
 )
 
 // PublicHandler serves a public listener.
@@ -30,7 +29,7 @@ func Public(cfg Config) *PublicHandler {
 	l.handle("/msg/get", openAccess, old.get(old.getMessages))
 	l.handle("/time/get", openAccess, old.get(old.getTime))
 	l.handle("/readyz", openAccess, getAndHead(http.HandlerFunc(l.servePublicReady)))
-	l.handleScript("/live.js", live.Script)
+	l.handleScripts()
 	l.handleStream("/sub", methodHandlers{http.MethodGet: l.cfg.Subscribe})
 	for _, stream := range cfg.Streams {
 		if stream.Signed != nil {

@@ -10,18 +10,34 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"gopush/sdk/js"
+	"gopush/sdk/js/src/live"
 )
 
 // scriptCaching lets browsers keep a script for an hour. For 30 more days, they may use their copy
 // while they revalidate it, so that the page of a returning visitor works during a restart.
 const scriptCaching = "public, max-age=3600, stale-while-revalidate=2592000, stale-if-error=2592000"
 
+// handleScripts serves the elements <gopush-live> and <gopush-inbox>.
+func (l *listener) handleScripts() {
+	l.handleScript("/live.js", func() *script { return newScript(live.Script(), scriptCaching) })
+	l.handleScript("/gopush.js", func() *script {
+		text, ok := js.Bell()
+		if !ok {
+			// The bell must appear as soon as the developer has followed this script's advice.
+			return newScript(text, "no-store")
+		}
+		return newScript(text, scriptCaching)
+	})
+}
+
 // handleScript serves a script for web pages at path. It calls load at the first request.
 //
 // Pages of any origin may load the script. It contains no data, and it can then tell the developer
 // of a page that the node refuses the page's origin.
-func (l *listener) handleScript(path string, load func() []byte) {
-	loadOnce := sync.OnceValue(func() *script { return newScript(load()) })
+func (l *listener) handleScript(path string, load func() *script) {
+	loadOnce := sync.OnceValue(load)
 	serve := func(w http.ResponseWriter, r *http.Request) { loadOnce().serve(w, r) }
 
 	route := l.handle(path, openAccess, getAndHead(http.HandlerFunc(serve)))
@@ -32,16 +48,17 @@ func (l *listener) handleScript(path string, load func() []byte) {
 type script struct {
 	plain, compressed []byte
 	etag              string // is weak, because it stands for both forms
+	caching           string // the header Cache-Control
 }
 
-func newScript(text []byte) *script {
+func newScript(text []byte, caching string) *script {
 	var compressed bytes.Buffer
 	w := gzip.NewWriter(&compressed)
 	w.Write(text) // Writing to a bytes.Buffer cannot fail.
 	w.Close()
 
 	sum := sha256.Sum256(text)
-	return &script{plain: text, compressed: compressed.Bytes(), etag: fmt.Sprintf(`W/"%x"`, sum[:8])}
+	return &script{plain: text, compressed: compressed.Bytes(), etag: fmt.Sprintf(`W/"%x"`, sum[:8]), caching: caching}
 }
 
 func (s *script) serve(w http.ResponseWriter, r *http.Request) {
@@ -50,7 +67,7 @@ func (s *script) serve(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Access-Control-Allow-Origin", "*")
 	h.Set("Cross-Origin-Resource-Policy", "cross-origin")
-	h.Set("Cache-Control", scriptCaching)
+	h.Set("Cache-Control", s.caching)
 	h.Set("ETag", s.etag)
 	h.Set("Vary", "Accept-Encoding")
 

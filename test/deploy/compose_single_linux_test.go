@@ -104,4 +104,11 @@ func TestContainerfileBuildsTheElement(t *testing.T) {
 		}
 	}
 	stage.Run("grep", "-q", "gopush-inbox", "dist/gopush.js")
+
+	// The stage "build" compiles the SDK's Go packages from the same files, and embeds the bundle.
+	build := testkit.Terminal{T: t, Dir: context}
+	build.Run("cp", filepath.Join(stage.Dir, "embedded/gopush.js"), "sdk/js/embedded")
+	build.Run("sh", "-ec", `go mod init gopush; echo "$0" >main.go; go run .`, `package main
+		import ("gopush/sdk/js"; _ "gopush/sdk/js/src/live")
+		func main() { if _, ok := js.Bell(); !ok { panic("the image lacks the bell") } }`)
 }

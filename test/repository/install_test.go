@@ -15,15 +15,17 @@ import (
 
 // fakeCheckout is a script that copies the files of "make install" into $1, with empty source
 // directories. It adds built files that are newer than their sources, and a go command that writes
-// a binary with another text.
+// a binary with another text, followed by the text of the embedded bell.
 const fakeCheckout = `
 mkdir "$1/tools"
 cp tools/*.mk "$1/tools"
 cp -R Makefile packaging docs "$1"
 cd "$1"
-mkdir -p bin client cmd internal/testkit/server sdk/js/src sdk/js/scripts test/packages/guest/root
-touch go.mod go.sum internal/testkit/server/releases.txt sdk/js/package.json
-printf '#!/bin/sh\n[ "$1" != build ] || printf rebuilt >bin/gopush\n' >go
+mkdir -p bin client cmd internal/testkit/server sdk/js/src sdk/js/scripts sdk/js/dist sdk/js/embedded test/packages/guest/root
+touch go.mod go.sum internal/testkit/server/releases.txt sdk/js/package.json sdk/js/bell.go
+echo 'printf " with bell" | tee sdk/js/dist/gopush.js >sdk/js/embedded/gopush.js' >tools/deps.sh
+touch sdk/js/embedded/gopush.js
+printf '#!/bin/sh\n[ "$1" != build ] || printf rebuilt | cat - sdk/js/embedded/gopush.js >bin/gopush\n' >go
 chmod +x go
 find . -exec touch -t 202001010000 {} +
 printf built >bin/gopush
@@ -45,8 +47,12 @@ func TestInstallNeedsNoGoButInstallsNothingOutdated(t *testing.T) {
 		{"no Go", "umask 077; make install GO=missing-go", "built", "built", "Installing bin/gopush"},
 		{"no Go after a change", "touch go.mod; ! make install GO=missing-go", "", "", `Run "make build"`},
 		{"no Go and no binary", "rm bin/gopush; ! make install GO=missing-go", "", "", `Run "make build"`},
-		{"no element", "rm bin/gopush.js; make install GO=./go", "rebuilt", "", "make sdk install"},
-		{"outdated element", "touch sdk/js/src/new.ts; make install GO=./go", "rebuilt", "", "make sdk install"},
+		{"no element", "rm bin/gopush.js; make install GO=./go HAS_NODE=", "rebuilt", "", "make sdk build"},
+		{"outdated element", "touch sdk/js/src/new.ts; make install GO=./go HAS_NODE=", "rebuilt", "", "make sdk build"},
+		{"Node.js", "touch sdk/js/src/new.ts; make install GO=./go HAS_NODE=yes", "rebuilt with bell", " with bell", "serves the bell"},
+		{"Node.js and sudo", "rm bin/gopush.js; SUDO_USER=ada make install GO=./go HAS_NODE=yes", "rebuilt with bell", " with bell", ""},
+		{"Node.js without Go", "rm bin/gopush.js; make install GO=missing-go HAS_NODE=yes", "built", "", "make sdk build"},
+		{"failing Node.js", "rm bin/gopush.js; echo false >tools/deps.sh; make install GO=./go HAS_NODE=yes", "rebuilt", "", "could not be built"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

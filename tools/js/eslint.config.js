@@ -14,6 +14,7 @@ export default [
       "tools/site/.vitepress/.temp/",
       // These files are generated.
       "sdk/js/dist/",
+      "sdk/js/embedded/gopush.js",
       "sdk/python/src/gopush/static/",
       "sdk/js/src/server/openapi.ts",
     ],
@@ -23,7 +24,7 @@ export default [
   { files: ["**/*.jsx"], languageOptions: { parser: typescript.parser, parserOptions: { ecmaFeatures: { jsx: true } } } },
   { rules: { eqeqeq: "error", "no-var": "error", "prefer-const": "error" } },
   { files: ["sdk/js/src/browser/*.ts"], plugins: { gopush: { rules: { "no-cycle": noCycle } } }, rules: { "gopush/no-cycle": "error" } },
-  { files: ["examples/*/public/**", "internal/web/console/**", "sdk/js/*.js", "sdk/js/src/live/**"], languageOptions: { globals: { ...globals.browser, ...globals.serviceworker } } },
+  { files: ["examples/*/public/**", "internal/web/console/**", "sdk/js/*.js", "sdk/js/embedded/*", "sdk/js/src/live/**"], languageOptions: { globals: { ...globals.browser, ...globals.serviceworker } } },
   { files: ["examples/**", "tools/**", "sdk/js/scripts/**"], ignores: ["examples/*/public/**"], languageOptions: { globals: globals.node } },
   { files: ["test/**", "sdk/js/test/**"], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
 ];

@@ -51,7 +51,7 @@ func (r *release) buildAll() error {
 		return err
 	}
 	// Building the npm package also builds the script of the inbox's custom HTML element. The
-	// archives, the wheel and the system packages contain that script, so this step comes first.
+	// binaries below embed that script, and the wheel contains it, so this step comes first.
 	if err := r.writeNPMPackage(); err != nil {
 		return err
 	}

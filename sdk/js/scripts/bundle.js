@@ -1,8 +1,9 @@
 // This script runs after tsc. It bundles the element with Preact in the place of React: as the
-// entry "gopush/element", which shares the client with the entry "gopush", and as one
-// self-contained file.
+// entry "gopush/element", which shares the client with the entry "gopush", as one self-contained
+// file, and as the file that a node embeds.
 
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { build } from "esbuild";
 
 const centrifuge = "node_modules/centrifuge";
@@ -21,11 +22,13 @@ function readLicence(folder) {
   return `${name} ${version} (${license})\n\n${readFileSync(`${folder}/${file}`, "utf8").trim()}`;
 }
 
-/** Writes a bundle that ends with the licences of the packages whose code it contains. */
-async function bundle(outfile, options) {
+/** Returns a bundle that ends with the licences of the packages in it, and its own sources. */
+async function bundle(options) {
+  const outfile = "bundle.js";
   const { outputFiles, metafile } = await build({
     entryPoints: ["src/element/index.ts"],
     alias: { react: "preact/compat" },
+    define: { servedAt: "undefined" },
     bundle: true,
     target: "es2022",
     metafile: true,
@@ -44,7 +47,20 @@ async function bundle(outfile, options) {
     ...[...new Set(folders)].sort().map(readLicence),
     ...(hasCentrifuge ? readCopyrights(`${centrifuge}/build/index.mjs`) : []),
   ];
-  writeFileSync(outfile, `${outputFiles[0].text}/*! ${notice.join("\n\n")}\n*/\n`);
+  return {
+    text: `${outputFiles[0].text}/*! ${notice.join("\n\n")}\n*/\n`,
+    sources: Object.keys(metafile.inputs).filter((path) => path.startsWith("src/")),
+  };
+}
+
+/** Writes the file that a node embeds. bell.go explains its first line. */
+function writeEmbedded({ text, sources }) {
+  const paths = [...sources, "package-lock.json", "tsconfig.json", "scripts/bundle.js"];
+  const hash = (path) => createHash("sha256").update(readFileSync(path)).digest("hex");
+  const sums = Object.fromEntries(paths.sort().map((path) => [path, hash(path)]));
+  // The go command may be reading the file, so it is replaced atomically.
+  writeFileSync("embedded/gopush.js.new", `// ${JSON.stringify(sums)}\n${text}`);
+  renameSync("embedded/gopush.js.new", "embedded/gopush.js");
 }
 
 for (const [format, folder] of Object.entries({ esm: "dist/element", cjs: "dist/cjs/element" })) {
@@ -52,6 +68,10 @@ for (const [format, folder] of Object.entries({ esm: "dist/element", cjs: "dist/
   for (const file of readdirSync(folder)) {
     if (file.endsWith(".js")) rmSync(`${folder}/${file}`);
   }
-  await bundle(`${folder}/index.js`, { format, external: ["../browser/*"] });
+  const { text } = await bundle({ format, external: ["../browser/*"] });
+  writeFileSync(`${folder}/index.js`, text);
 }
-await bundle("dist/gopush.js", { format: "esm", minify: true });
+
+const selfContained = { format: "esm", minify: true };
+writeFileSync("dist/gopush.js", (await bundle(selfContained)).text);
+writeEmbedded(await bundle({ ...selfContained, define: { servedAt: "import.meta.url" } }));

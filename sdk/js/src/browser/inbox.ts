@@ -33,6 +33,8 @@ export interface InboxData<T = unknown, Info = unknown> extends FeedData<T, Info
   mutedUntil?: Date;
   /** @internal The ID below which the next page begins. */
   next?: string;
+  /** @internal When the node last listed messages, by its own clock and by that of this device. */
+  listedAt?: { node: number; device: number };
 }
 
 interface InboxActions {
@@ -121,6 +123,7 @@ export class InboxFollower extends FeedFollower {
   /** Whether the counts must be loaded. */
   #hasOldCounts = false;
   readonly #countTimer = new CountTimer(() => this.#refresh());
+  #listedAt?: InboxData["listedAt"];
   #muteTimer?: ReturnType<typeof setTimeout>;
 
   constructor(config: ListConfig, view?: InboxView) {
@@ -197,6 +200,7 @@ export class InboxFollower extends FeedFollower {
       unread,
       unseen,
       next: list.next,
+      listedAt: this.#listedAt,
       mutedUntil: muted_until ? new Date(muted_until) : undefined,
     };
   }
@@ -277,8 +281,10 @@ export class InboxFollower extends FeedFollower {
   async #ask(query: object, isBrief = false): Promise<InboxList> {
     const { connection, key } = this.config;
     const rpc = { method: "gopush.inbox", data: { key, ...query } };
+    const askedAt = Date.now();
     const reply = await connection.list<{ rpc: { data: Page } }>(rpc.method, { rpc }, isBrief);
     const { messages, next, ...counts } = reply.rpc.data;
+    if (counts.forecast) this.#listedAt = { node: counts.forecast.now, device: askedAt };
     this.#watchMute(counts);
     return {
       messages: messages.map((wire) => ({

@@ -110,6 +110,7 @@ function combineData(parts: Part[], loaded: LoadedPart[]): InboxesData {
     hasMore: boundary > 0,
     hasGap: loaded.some(({ hasGap }) => hasGap),
     mutedUntil,
+    listedAt: loaded[0]?.listedAt,
     categories: parts.map(describe),
   };
 }

@@ -6,6 +6,11 @@ import { Login } from "./login.js";
 import type { RenderItem } from "./types.js";
 import { clearView, showView } from "./view.js";
 
+/** scripts/bundle.js defines this as the script's own URL, in the bundle that a node serves. */
+declare const servedAt: string | undefined;
+
+const servingNode = servedAt && new URL(".", servedAt).href.replace(/\/$/, "");
+
 /** The milliseconds for which a removed element keeps its client, because it may only be moving. */
 const teardownDelay = 100;
 
@@ -26,7 +31,13 @@ const reflected = {
   theme: "theme",
 };
 
-const properties = [...Object.keys(reflected), "client", "keys", "inline", "texts", "renderItem"];
+/** Is like `reflected`, for the attributes that are either on or off. */
+const switches = { inline: "inline", autoRead: "auto-read", "auto-read": "auto-read" };
+
+type Switch = boolean | string | null | undefined;
+
+const attributes = { ...reflected, ...switches };
+const properties = [...Object.keys(attributes), "client", "keys", "texts", "renderItem"];
 
 /**
  * htmx can morph an ancestor or replace the rest of the page, and the element gets no callback.
@@ -47,7 +58,7 @@ const replaceEvents = ["htmx:replacedInHistory", "htmx:after:history:replace"];
 
 /** The custom element `<gopush-inbox>`. */
 export class GopushInboxElement extends Base {
-  static readonly observedAttributes = [...Object.values(reflected), "keys", "inline", "texts"];
+  static readonly observedAttributes = [...Object.values(attributes), "keys", "texts"];
 
   declare url?: string | null;
   declare user?: string | number | null;
@@ -126,15 +137,23 @@ export class GopushInboxElement extends Base {
   }
 
   get inline(): boolean {
-    // Some templates write false as text.
-    return (this.getAttribute("inline") ?? "false") !== "false";
+    return this.#isOn("inline");
   }
 
-  set inline(inline: boolean | string | null | undefined) {
-    // React passes "" for the attribute without a value, but Preact passes it to take back `true`.
-    const isOn = inline === "" ? this.getAttribute("inline") !== "true" : inline;
-    if (isOn) this.setAttribute("inline", String(inline));
-    else this.removeAttribute("inline");
+  set inline(value: Switch) {
+    this.#setSwitch("inline", value);
+  }
+
+  get autoRead(): boolean {
+    return this.#isOn("auto-read");
+  }
+
+  set autoRead(value: Switch) {
+    this.#setSwitch("auto-read", value);
+  }
+
+  set "auto-read"(value: Switch) {
+    this.autoRead = value;
   }
 
   /** The translation as it was set. It takes precedence over the attribute `texts`. */
@@ -182,10 +201,24 @@ export class GopushInboxElement extends Base {
     this.#scheduleRender();
   }
 
+  #isOn(attribute: string): boolean {
+    // Some templates write false as text.
+    return (this.getAttribute(attribute) ?? "false") !== "false";
+  }
+
+  #setSwitch(attribute: string, value: Switch): void {
+    // React passes "" for the attribute without a value, but Preact passes it to take back `true`.
+    const isOn = value === "" ? this.getAttribute(attribute) !== "true" : value;
+    if (isOn) this.setAttribute(attribute, String(value));
+    else this.removeAttribute(attribute);
+  }
+
   #updateLogin(): void {
-    const url = this.#appClient ? null : this.getAttribute("url");
+    const tokenURL = this.getAttribute("token-url");
+    // An element with neither attribute waits for the app's client.
+    const url = this.getAttribute("url") || (tokenURL && servingNode);
     this.#setLogin(
-      url ? Login.join(this.#onLoginChange, url, this.getAttribute("token-url")) : undefined,
+      url && !this.#appClient ? Login.join(this.#onLoginChange, url, tokenURL) : undefined,
     );
   }
 
@@ -219,6 +252,7 @@ export class GopushInboxElement extends Base {
     showView(this, this.#namesUser ? { client, user } : { client }, {
       keys: parseKeys(this.keys?.trim()),
       inline: this.inline,
+      autoRead: this.autoRead,
       badge: this.#readChoice("badge", ["unseen", "unread"]),
       theme: this.#readChoice("theme", ["light", "dark", "system"]),
       locale: this.getAttribute("locale") || undefined,

@@ -2,6 +2,7 @@ import { useEffect, useRef, useState, type MouseEvent, type ReactElement } from 
 import { toCategories } from "../browser/categories.js";
 import type { CategoryState, InboxKeys } from "../browser/index.js";
 import { useInboxes, useUser } from "../react/index.js";
+import { useAutoRead } from "./auto-read.js";
 import { formatCount } from "./filters.js";
 import { Icon } from "./icon.js";
 import { Panel } from "./panel.js";
@@ -33,9 +34,12 @@ function completeKeys(keys: InboxKeys, user: string | undefined): InboxKeys | un
 
 /** Returns the number on the badge, which leaves out the categories that are switched off. */
 function countBadge(categories: CategoryState[], badge: "unseen" | "unread"): number {
-  return categories
-    .filter(({ label, isOn }) => isOn || !label)
-    .reduce((sum, category) => sum + (category[badge] ?? 0), 0);
+  const switchedOn = categories.filter(({ label, isOn }) => isOn || !label);
+  return sumCounts(switchedOn, badge);
+}
+
+function sumCounts(categories: CategoryState[], count: "unseen" | "unread"): number {
+  return categories.reduce((sum, category) => sum + (category[count] ?? 0), 0);
 }
 
 /**
@@ -62,9 +66,11 @@ export function Bell<T>(props: BellProps<T>): ReactElement {
   const inbox = props.hidesData ? placeholder : subscribed;
   const [isOpen, setOpen] = useState(!!props.defaultOpen);
   const bell = useRef<HTMLButtonElement>(null);
-  const count = countBadge(inbox.categories ?? [], badge);
 
-  const { unread = 0, unseen = 0 } = inbox;
+  const counted = useAutoRead(inbox, props.autoRead ? keys : undefined);
+  const count = countBadge(counted, badge);
+  const unread = sumCounts(counted, "unread");
+  const unseen = sumCounts(counted, "unseen");
   useEffect(() => {
     props.onCount?.({ count, unread, unseen });
   }, [count, unread, unseen]);
@@ -93,9 +99,10 @@ export function Bell<T>(props: BellProps<T>): ReactElement {
       );
   }, [lacksKey]);
 
-  function close() {
+  function showList(isShown: boolean) {
+    // The list takes the focus from the bell, but Safari does not focus a clicked button.
     bell.current?.focus({ preventScroll: true });
-    setOpen(false);
+    setOpen(isShown);
   }
 
   const panel = (
@@ -104,7 +111,7 @@ export function Bell<T>(props: BellProps<T>): ReactElement {
       {...props}
       {...{ inbox, pageSize, locale, texts, error, isSignedOut }}
       keys={props.hidesData ? undefined : keys}
-      onLeave={close}
+      onLeave={() => showList(false)}
     />
   );
   return (
@@ -129,7 +136,7 @@ export function Bell<T>(props: BellProps<T>): ReactElement {
             aria-label={texts.bell(count)}
             aria-haspopup="dialog"
             aria-expanded={isOpen}
-            onClick={() => setOpen(!isOpen)}
+            onClick={() => showList(!isOpen)}
           >
             <Icon name={inbox.mutedUntil ? "muted" : "bell"} />
             {count > 0 && <span className="gopush-badge">{formatCount(count)}</span>}

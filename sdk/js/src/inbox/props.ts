@@ -11,6 +11,8 @@ export interface InboxProps<T = unknown, Texts = Partial<InboxTexts>> {
   keys?: InboxKeys;
   /** Shows the list in the page, without a bell. */
   inline?: boolean;
+  /** Marks as read the messages whose `url` is the page that the user is looking at. */
+  autoRead?: boolean;
   /** Whether the list is open at first. */
   defaultOpen?: boolean;
   /** What the badge counts. The default is "unseen", which opening the list sets to zero. */

@@ -1,3 +1,20 @@
+/** Declares the colours that depend on the theme. */
+const declareColors = (pick: (light: string, dark: string) => string) => `
+  --_accent: var(--gopush-accent, ${pick("#0b7468", "#4fcbb6")});
+  --_background: var(--gopush-background, ${pick("#fff", "#1c1c1c")});
+  --_text: var(--gopush-text, ${pick("#1a1a1a", "#ededed")});
+  --_muted: var(--gopush-muted, ${pick("#5f5f5f", "#adadad")});
+  --_border: var(--gopush-border, ${pick("#e6e6e6", "#363636")});
+  --_shadow: ${pick("#0000002c", "#000a")};
+  --_warning-background: ${pick("#fff6e0", "#362b13")};
+  --_warning: ${pick("#6e4700", "#f5d08a")};
+  --_error-background: ${pick("#fef0ee", "#3d1f1c")};
+  --_error: ${pick("#a1231a", "#ffb4ab")};
+  --_unread: ${pick("var(--_accent)", "var(--_text)")};`;
+
+const lightColors = declareColors((light) => light);
+const darkColors = declareColors((_, dark) => dark);
+
 // The styles are a string, so that an app needs no import and no bundler plugin for them. The public
 // variables are only read here, so an app can set them on any ancestor.
 //
@@ -5,11 +22,7 @@
 // the styles must have none. A missing attribute, attr(data-none), stands for the empty string.
 export const styles: string = `
 :where(.gopush-inbox) {
-  --_accent: var(--gopush-accent, light-dark(#0b7468, #4fcbb6));
-  --_background: var(--gopush-background, light-dark(#fff, #1c1c1c));
-  --_text: var(--gopush-text, light-dark(#1a1a1a, #ededed));
-  --_muted: var(--gopush-muted, light-dark(#5f5f5f, #adadad));
-  --_border: var(--gopush-border, light-dark(#e6e6e6, #363636));
+  ${declareColors((light, dark) => `light-dark(${light}, ${dark})`)}
   --_hover: color-mix(in srgb, var(--_text) 5%, var(--_background));
   --_radius: var(--gopush-radius, 14px);
   position: relative; display: inline-flex; vertical-align: middle;
@@ -18,6 +31,13 @@ export const styles: string = `
 [data-gopush-theme=light] { color-scheme: light; }
 [data-gopush-theme=dark] { color-scheme: dark; }
 [data-gopush-theme=system] { color-scheme: light dark; }
+@supports not (color: light-dark(#fff, #000)) {
+  :where(.gopush-inbox) { ${lightColors} }
+  [data-gopush-theme=dark] { ${darkColors} }
+  @media (prefers-color-scheme: dark) {
+    [data-gopush-theme=system] { ${darkColors} }
+  }
+}
 
 .gopush-bell, .gopush-action, .gopush-tab, .gopush-chip, .gopush-button, .gopush-switch, .gopush-link, .gopush-heading, .gopush-list, .gopush-item { all: unset; box-sizing: border-box; }
 .gopush-bell, .gopush-action, .gopush-tab, .gopush-chip, .gopush-button, .gopush-switch, .gopush-link { cursor: pointer; }
@@ -42,7 +62,7 @@ export const styles: string = `
 }
 .gopush-popover {
   position: fixed; inset: auto; z-index: 1000; width: min(var(--gopush-width, 400px), 100% - 16px); margin: 0; visibility: hidden;
-  box-shadow: 0 16px 40px -8px light-dark(#0000002c, #000a), 0 2px 6px #0001;
+  box-shadow: 0 16px 40px -8px var(--_shadow), 0 2px 6px #0001;
 }
 .gopush-layout { display: flex; flex: auto; flex-direction: column; min-height: 0; }
 .gopush-popover .gopush-layout { min-height: 100%; max-height: 538px; }
@@ -91,15 +111,15 @@ export const styles: string = `
 }
 
 .gopush-notice { display: flex; gap: 12px; align-items: center; justify-content: space-between; padding: 8px 18px; border-bottom: 1px solid var(--_border); background: var(--_hover); font-size: .93em; }
-.gopush-notice[data-kind=warning] { background: light-dark(#fff6e0, #362b13); color: light-dark(#6e4700, #f5d08a); }
-.gopush-notice[data-kind=error] { background: light-dark(#fef0ee, #3d1f1c); color: light-dark(#a1231a, #ffb4ab); }
+.gopush-notice[data-kind=warning] { background: var(--_warning-background); color: var(--_warning); }
+.gopush-notice[data-kind=error] { background: var(--_error-background); color: var(--_error); }
 
 .gopush-scroll, .gopush-settings { position: relative; flex: auto; overflow-y: auto; scrollbar-width: thin; }
 .gopush-popover .gopush-scroll { overscroll-behavior: contain; }
 .gopush-list { display: block; }
 .gopush-item { position: relative; display: flex; gap: 12px; padding-block: 12px; padding-inline: 18px 36px; border-bottom: 1px solid var(--_border); }
 .gopush-list:last-child .gopush-item:last-child { border-bottom: 0; }
-.gopush-item[data-unread] { background: color-mix(in srgb, light-dark(var(--_accent), var(--_text)) 3.5%, var(--_background)); }
+.gopush-item[data-unread] { background: color-mix(in srgb, var(--_unread) 3.5%, var(--_background)); }
 .gopush-item[data-unread]::after { content: attr(data-none); position: absolute; top: 18px; inset-inline-end: 20px; border: 4px solid var(--_accent); border-radius: 50%; pointer-events: none; }
 .gopush-link { position: absolute; inset: 0; }
 .gopush-item .gopush-link { background: none; }
