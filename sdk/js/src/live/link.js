@@ -1,3 +1,4 @@
+import { isWebKit } from "./dom.js";
 import { reconnectDelay } from "./schedule.js";
 import { buildRequest, maxStartTime, readStream } from "./stream.js";
 import { compareIDs } from "./subscription.js";
@@ -154,7 +155,7 @@ export class Link {
       })),
       returning: members.some((member) => member.isReturning),
       poll: isPoll,
-      flush: navigator.vendor.startsWith("Apple"),
+      flush: isWebKit(),
     };
 
     let readyAt = Infinity;

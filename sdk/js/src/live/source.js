@@ -1,5 +1,5 @@
 import { navigationTiming } from "./activity.js";
-import { parseDocument, withoutFragment } from "./dom.js";
+import { isWebKit, parseDocument, withoutFragment } from "./dom.js";
 import { haveAssetsChanged } from "./libraries.js";
 import { readRetryAfter, Schedule } from "./schedule.js";
 
@@ -149,8 +149,8 @@ function decodeHTML(response, body) {
 /** Returns the HTML of this document as the backend sent it, if the browser's cache has it. */
 export async function readOriginalDocument() {
   const timing = navigationTiming();
-  // A service worker might answer by asking the backend.
-  if (!timing || timing.workerStart > 0) return undefined;
+  // WebKit and service workers may ask the backend instead, which would count as a page view.
+  if (!timing || timing.workerStart > 0 || isWebKit()) return undefined;
   try {
     const response = await fetch(timing.name, { cache: "only-if-cached", mode: "same-origin" });
     const body = await response.arrayBuffer();
