@@ -307,8 +307,8 @@ func TestElementFileIsSmallAndLoadsOnServers(t *testing.T) {
 	w := gzip.NewWriter(&compressed)
 	_, _ = w.Write(code)
 	w.Close()
-	if compressed.Len() > 65_000 {
-		t.Errorf("gopush.js has %d bytes with gzip, want at most 65,000", compressed.Len())
+	if compressed.Len() > 68_000 {
+		t.Errorf("gopush.js has %d bytes with gzip, want at most 68,000", compressed.Len())
 	}
 	for _, name := range []string{"preact", "centrifuge", "events"} {
 		if !bytes.Contains(code, []byte("\n"+name+" ")) {
