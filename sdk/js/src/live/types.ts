@@ -3,8 +3,8 @@ export type StaleReason = "stopped" | "refused" | "backend" | "offline" | "editi
 
 /** The element `<gopush-live>`. */
 export interface GopushLiveElement extends HTMLElement {
-  /** Schedules a refresh, as a signal does. */
-  refresh(): void;
+  /** Schedules a refresh. With `inTurn`, it waits for the page's turn in a crowd. */
+  refresh(options?: { inTurn?: boolean }): void;
 }
 
 declare global {
