@@ -1,0 +1,59 @@
+// Board is a small team board whose pages stay up to date with the element <gopush-live>. It starts
+// its own node, which its users can stop and start. Run it with "make board".
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+func main() {
+	if err := run(); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run() error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+
+	listener, err := net.Listen("tcp", "127.0.0.1:"+cmp.Or(os.Getenv("PORT"), "3000"))
+	if err != nil {
+		return fmt.Errorf("%w; set the environment variable PORT to a free port", err)
+	}
+
+	dir, err := os.MkdirTemp("", "gopush-board-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+
+	node, err := startNode(dir)
+	if err != nil {
+		return err
+	}
+	defer node.stop()
+
+	handler, err := newHandler(node)
+	if err != nil {
+		return err
+	}
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
+	context.AfterFunc(ctx, func() { server.Close() })
+
+	fmt.Printf("The console of the node: http://%s/ (API key: %s)\n", node.admin, node.apiKey)
+	fmt.Printf("The board is at http://%s/\n", listener.Addr())
+	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}

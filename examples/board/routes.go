@@ -1,0 +1,165 @@
+package main
+
+import (
+	"embed"
+	"fmt"
+	"html/template"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"gopush/client"
+)
+
+//go:embed pages.tmpl style.css
+var files embed.FS
+
+type app struct {
+	db    database
+	live  *live
+	node  *node
+	pages *template.Template
+}
+
+func newHandler(n *node) (http.Handler, error) {
+	live, err := newLive(client.PublisherConfig{Addr: "http://" + n.admin, APIKey: n.apiKey, JWTSecret: n.jwtSecret})
+	if err != nil {
+		return nil, err
+	}
+	pages, err := template.New("").Funcs(template.FuncMap{"liveToken": live.token}).ParseFS(files, "pages.tmpl")
+	if err != nil {
+		return nil, err
+	}
+	a := &app{live: live, node: n, pages: pages}
+
+	// In production, Caddy or nginx forwards this path to the node.
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.public})
+	proxy.ErrorLog = log.New(io.Discard, "", 0) // Pages keep reconnecting while the node is down.
+
+	mux := http.NewServeMux()
+	mux.Handle("/gopush/", http.StripPrefix("/gopush", proxy))
+	mux.Handle("GET /style.css", http.FileServerFS(files))
+	mux.HandleFunc("GET /{$}", a.servePage)
+	mux.HandleFunc("POST /session", setSession)
+	mux.Handle("GET /push-token", signedIn(a.serveBellToken))
+	mux.Handle("GET /export.txt", signedIn(a.serveExport))
+	mux.Handle("POST /comments", a.change(a.addComment))
+	mux.Handle("POST /comments/{id}/delete", a.change(a.deleteComment))
+	mux.Handle("POST /cheers", a.change(func(*http.Request) { a.db.cheer() }))
+	mux.Handle("POST /export", a.change(a.startExport))
+	mux.Handle("POST /export/cancel", a.change(func(r *http.Request) { a.db.cancelExport(currentUser(r)) }))
+	mux.Handle("POST /node/stop", signedIn(a.stopNode))
+	mux.Handle("POST /node/start", signedIn(a.restartNode))
+	return http.NewCrossOriginProtection().Handler(mux), nil
+}
+
+// change returns a handler that applies a form, and then reports the change to all open pages.
+func (a *app) change(apply func(*http.Request)) http.Handler {
+	return signedIn(func(w http.ResponseWriter, r *http.Request) {
+		apply(r)
+		a.live.changed("")
+		http.Redirect(w, r, "/", http.StatusSeeOther)
+	})
+}
+
+// servePage serves page views and refreshes alike.
+func (a *app) servePage(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+	user := currentUser(r)
+	if user == "" {
+		a.render(w, "sign-in", members())
+		return
+	}
+	a.render(w, "board", map[string]any{
+		"User": user, "Board": a.db.read(), "IsNodeRunning": a.node.isRunning(), "OtherURL": otherURL(r),
+	})
+}
+
+func (a *app) render(w io.Writer, name string, data any) {
+	if err := a.pages.ExecuteTemplate(w, name, data); err != nil {
+		log.Print(err)
+	}
+}
+
+func (a *app) serveBellToken(w http.ResponseWriter, r *http.Request) {
+	token, err := a.live.token(currentUser(r))
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("Content-Type", "application/json")
+	fmt.Fprintf(w, `{"token":%q}`, token)
+}
+
+func (a *app) addComment(r *http.Request) {
+	author, text := currentUser(r), strings.TrimSpace(r.FormValue("text"))
+	if text == "" {
+		return
+	}
+
+	id := a.db.addComment(author, text)
+	for _, user := range members() {
+		if user != author {
+			go a.live.notify(user, notification{Title: author + " has written a comment", Body: text, URL: fmt.Sprint("/#comment-", id)})
+		}
+	}
+}
+
+func (a *app) deleteComment(r *http.Request) {
+	if id, err := strconv.Atoi(r.PathValue("id")); err == nil {
+		a.db.deleteComment(currentUser(r), id)
+	}
+}
+
+func (a *app) startExport(r *http.Request) {
+	if id, ok := a.db.startExport(currentUser(r)); ok {
+		go a.runExport(id)
+	}
+}
+
+// runExport pretends to work for 20 seconds, and shows its progress with previews.
+func (a *app) runExport(id int) {
+	for range time.Tick(200 * time.Millisecond) {
+		e, ok := a.db.advanceExport(id)
+		if !ok {
+			return
+		}
+		if !e.IsRunning() {
+			a.live.changed("")
+			a.live.notify(e.Author, notification{Title: "Your export is ready", URL: "/export.txt"})
+			return
+		}
+
+		var preview strings.Builder
+		a.render(&preview, "progress", e)
+		a.live.changed(preview.String())
+	}
+}
+
+func (a *app) serveExport(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.Header().Set("Content-Disposition", "attachment")
+	for _, c := range a.db.read().Comments {
+		fmt.Fprintf(w, "%s: %s\n", c.Author, c.Text)
+	}
+}
+
+func (a *app) stopNode(w http.ResponseWriter, r *http.Request) {
+	a.node.stop()
+	http.Redirect(w, r, "/", http.StatusSeeOther)
+}
+
+// restartNode sends no signal, because the pages catch up by themselves.
+func (a *app) restartNode(w http.ResponseWriter, r *http.Request) {
+	if err := a.node.restart(); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	http.Redirect(w, r, "/", http.StatusSeeOther)
+}
