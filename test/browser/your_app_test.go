@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -22,7 +23,7 @@ const (
 	htmx2File = "htmx.org/dist/htmx.js"
 	htmx4File = "htmx4/dist/htmx.js"
 
-	liveUpdates = `document.querySelector("live-updates")`
+	yourAppElement = `document.querySelector("gopush-live")`
 )
 
 // yourApp is a Flask app to which the code blocks of docs/start/your-app.md have been added.
@@ -47,13 +48,9 @@ func startYourApp(t *testing.T, library string, proxy func(a *yourApp, addr stri
 	a.env = append(os.Environ(), "SHOP_BINARY="+testkit.BinaryPath(),
 		"GOPUSH_PUBLIC="+public, "GOPUSH_ADMIN="+admin, "GOPUSH_OPS=127.0.0.1:0", "GOPUSH_MIN_FREE_BYTES=0",
 		"GOPUSH_STORE_TIMEOUT="+testkit.WaitTimeout.String(), "GOPUSH_FIRST_PACKET_TIMEOUT="+browserTimeout.String())
-	// A busy machine can exceed the page's timeouts, and the test cannot wait for its delays.
+	// A busy machine can exceed the page's timeouts.
 	a.adapt = strings.NewReplacer("127.0.0.1:6969", public, "127.0.0.1:8000", backend,
-		"timeout=1", "timeout=60", "timeout=2", "timeout=60", "range(5)", "range(600)", "sleep(attempt)", "sleep(min(attempt, 0.1))",
-		"now + 600", "now + LIFETIME", "1000 * seconds", "50 * seconds", "60_000", "3_600_000",
-		"const maxSilence = 45_000", "window.maxSilence = 3_600_000",
-		// The store is not a minute old, and reports a gap for a position from before its creation.
-		"time.time() - 60", "max(time.time() - 60, STARTED)")
+		"timeout=1", "timeout=60", "timeout=5", "timeout=60")
 
 	initialize, _, _ := strings.Cut(a.block(yourAppPage, "sh serve"), "\n")
 	testkit.RunToEnd(t, a.command(initialize))
@@ -85,25 +82,24 @@ func startYourApp(t *testing.T, library string, proxy func(a *yourApp, addr stri
 func (a *yourApp) writeFiles(library string) {
 	block := func(fence string) string { return a.block(yourAppPage, fence) }
 	a.copyFile("testdata/your-app/existing.py", "existing.py")
-	a.write("live.py", block("python live.py")+"LIFETIME = 600\nSTARTED = time.time() + 1\n")
+	a.write("live.py", block("python live.py"))
 	code := "from existing import *\n"
-	for _, name := range []string{"token", "home", "export", "team", "notify"} {
+	for _, name := range []string{"team", "session", "progress", "token", "notify"} {
 		code += block("python " + name)
 	}
 	a.write("app.py", code)
 
-	a.write("static/live.js", block("js live.js"))
-	a.copyFile(elementFile, "static/gopush.js")
+	a.write("static/style.css", block("css notice"))
 	head := block("html head")
 	if library != "" {
 		a.copyFile(sdkProject+"/node_modules/"+library, "static/library.js")
 		head += `<script src="/static/library.js"></script>`
 	}
 	layout := `<!doctype html><html lang="en"><meta charset="utf-8"><title>App</title><link rel="icon" href="data:,">
-		<meta name="turbo-refresh-method" content="morph">` + head + `<body hx-boost="true" hx-boost:inherited="true">
-		<a href="/">Home</a>` + block("html bell")
-	for name, start := range map[string]string{"home.html": layout, "team.html": layout, "live.html": "", "export.html": "", "comment.html": ""} {
-		a.write("templates/"+name, start+block("html "+name))
+		<link rel="stylesheet" href="/static/style.css"><meta name="turbo-refresh-method" content="morph">` + head + `
+		<body hx-boost="true" hx-boost:inherited="true"><a href="/">Home</a>` + block("html bell")
+	for _, name := range []string{"home.html", "team.html"} {
+		a.write("templates/"+name, layout+block("html "+name))
 	}
 }
 
@@ -180,18 +176,25 @@ func (a *yourApp) hold(gate string, start, meanwhile func()) {
 	a.eval(gate + ".opened.set()")
 }
 
-// comment posts a comment as Ben.
-func (a *yourApp) comment(text string) {
+// request sends a request to the app. It follows no redirect, and discards the response's body.
+func (a *yourApp) request(method, path, body string, header http.Header) *http.Response {
 	a.t.Helper()
-	a.comments = append(a.comments, "ben: "+text)
-	request, _ := http.NewRequest("POST", "http://"+a.backend+"/teams/7", strings.NewReader("text="+url.QueryEscape(text)))
-	request.Header = http.Header{"Cookie": {"user=ben"}, "Content-Type": {"application/x-www-form-urlencoded"}}
+	request, _ := http.NewRequest(method, "http://"+a.backend+path, strings.NewReader(body))
+	request.Header = header
 	response, err := http.DefaultTransport.RoundTrip(request)
 	if err != nil {
 		a.t.Fatal(err)
 	}
 	response.Body.Close()
-	if response.StatusCode != http.StatusSeeOther {
+	return response
+}
+
+// comment posts a comment as Ben.
+func (a *yourApp) comment(text string) {
+	a.t.Helper()
+	a.comments = append(a.comments, "ben: "+text)
+	header := http.Header{"Test-User": {"ben"}, "Content-Type": {"application/x-www-form-urlencoded"}}
+	if response := a.request("POST", "/teams/7", "text="+url.QueryEscape(text), header); response.StatusCode != http.StatusSeeOther {
 		a.t.Fatalf("posting a comment gets %s", response.Status)
 	}
 }
@@ -203,12 +206,7 @@ func (a *yourApp) expectComments(p *tab) {
 	p.awaitList("#comments li", a.comments...)
 	a.comment(fmt.Sprint("live ", len(a.comments)))
 	p.awaitList("#comments li", a.comments...)
-	p.await(liveUpdates + ".hidden")
-}
-
-// disconnect ends the subscription to the team's key, but not that to the user's key.
-func (a *yourApp) disconnect() {
-	testkit.DoHTTP(a.t, "DELETE", a.node.AdminURL("/v1/keys/team:7/connections"), "")
+	p.await(yourAppElement + `.matches(":not([stale])")`)
 }
 
 func TestYourApp(t *testing.T) {
@@ -226,199 +224,178 @@ func TestYourApp(t *testing.T) {
 			forEachBrowser(t, func(t *testing.T, b *browser) {
 				a := startYourApp(t, stack.library, stack.proxy)
 				p := b.browse(t, a.url+"/login/ada")
-				a.checkUpdates(p)
+				a.checkComments(p)
+				a.checkWhy()
+				a.checkSession()
+
+				p.evaluate("window.isKept = true")
+				p.click("Home")
+				a.checkPreviews(p)
+				p.expectValue("Boolean(window.isKept)", fmt.Sprint(stack.library != ""))
+				a.checkBell(p)
+				a.checkBackButton(p)
+				p.expectNoErrors()
+
 				a.checkSlowLoad(p)
-				a.checkBackButton(p, stack.library != "")
-				if stack.library == turboFile {
-					a.checkTurbo(p)
-				}
-				a.checkExpiredToken(p)
 				a.checkRestart(p)
-				a.checkGap(p)
+				a.checkRemovedUser(p)
 			})
 		})
 	}
 }
 
-// The page says that it is out of date while the node keeps refusing it with the status 200.
-func TestYourAppNoticesRefusals(t *testing.T) {
+// The script that the guide of version 0.10.0 told users to paste starts at its page's position,
+// and resumes after a restart.
+func TestYourAppWithPastedScript(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		a := startYourApp(t, "", nil)
+		push := func(id string) {
+			a.eval(`live.node.post(os.environ["GOPUSH_URL"] + "/v1/push/team:7", json='<li id="` + id + `" data-append-to="comments">` + id + `</li>').raise_for_status()`)
+		}
+		push("old")
+		position := a.eval(`live.node.get(os.environ["GOPUSH_URL"] + "/v1/keys/team:7").json()["position"]`)
+		push("missed")
+
+		a.copyFile("testdata/pasted-live.js", "site/live.js")
+		a.write("site/live-token", fmt.Sprintf(`{"token":%q}`, a.eval(`live.live_token(42, "team:7")`)))
+		a.write("site/index.html", fmt.Sprintf(`<!doctype html><script type="module" src="live.js"></script><ul id="comments"></ul>
+			<live-updates url=%q keys="team:7" after=%q hidden></live-updates>`, a.node.PublicURL(""), position))
+		p := b.browse(t, serveHandler(t, http.FileServer(http.Dir(filepath.Join(a.dir, "site")))))
+		p.awaitList("#comments li", "missed")
+		push("live")
+		p.awaitList("#comments li", "missed", "live")
+
 		a.process.Kill()
-		a.env = append(a.env, "GOPUSH_MAX_CONNECTIONS_PER_USER=1")
 		a.startNode()
-		testkit.OpenStream(t, a.node.Public[0], "/v1/sub/user:42?bare=1&token="+a.eval(`live.sign_token(42, ["user:42"])`)).ReadStart()
-
-		p := b.browse(t, a.url+"/login/ada")
-		p.await("!" + liveUpdates + ".hidden")
+		push("resumed")
+		p.awaitList("#comments li", "missed", "live", "resumed")
 	})
 }
 
-// The page replaces a connection on which nothing arrives, as after a phone has changed its
-// network.
-func TestYourAppReplacesSilentConnection(t *testing.T) {
+// A visitor who has not cached the script sees the notice of the style sheet. If the app serves a
+// copy of the script, that visitor's page recovers.
+func TestYourAppForNewVisitorWhileNodeIsDown(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
+		testenv.Program(t, "curl")
 		a := startYourApp(t, "", nil)
-		p := b.browse(t, a.url+"/login/ada")
-		a.comment("first")
-		a.expectComments(p)
+		a.copyFile("../../"+yourAppPage, "guide.md")
+		download := regexp.MustCompile("curl -o static/live.js [^`]+").FindString(a.read("guide.md"))
+		testkit.RunToEnd(t, a.command(a.adapt.Replace(download)))
+		a.process.Kill()
 
-		// Only the wait after the next message is short, and not the wait for the token.
-		p.evaluate(`list = document.querySelector("#comments");
-			list.append = (item) => {
-				delete list.append;
-				list.append(item);
-				maxSilence = 0;
-				queueMicrotask(() => maxSilence = 3_600_000);
-			}; 0`)
-		a.hold("token", func() { a.comment("last sign of life") }, func() { a.comment("missed") })
+		const notice = "getComputedStyle(" + yourAppElement + `, "::after")`
+		p := b.browse(t, a.url+"/login/ada")
+		p.await(notice + `.content.includes("out of date") && ` + notice + `.visibility === "visible"`)
+
+		useCopy := strings.NewReplacer("{{ push_public_url }}/live.js", "/static/live.js", "<gopush-live", `<gopush-live url="{{ push_public_url }}"`)
+		a.write("templates/team.html", useCopy.Replace(a.read("templates/team.html")))
+		p.navigate(a.url + "/teams/7")
+		p.expectValue(notice+".content", "none")
+		a.comment("while the node is down")
+		a.startNode()
 		a.expectComments(p)
 	})
 }
 
-// A Turbo Stream that arrives before Turbo has loaded takes effect afterwards.
-func TestYourAppWaitsForTurbo(t *testing.T) {
-	forEachBrowser(t, func(t *testing.T, b *browser) {
-		a := startYourApp(t, "", nil)
-		a.copyFile(sdkProject+"/node_modules/"+turboFile, "static/turbo.js")
-		p := b.browse(t, a.url+"/login/ada")
-		a.eval(`live.push("team:7", '<turbo-stream action="update" target="export"><template>By Turbo</template></turbo-stream>')`)
-		a.comment("after the stream")
-		a.expectComments(p)
-
-		p.evaluate(`void document.head.append(Object.assign(document.createElement("script"), { src: "/static/turbo.js" }))`)
-		p.awaitText("#export", "By Turbo")
-	})
-}
-
-// checkUpdates follows the steps about a user's updates, a team's key and the bell.
-func (a *yourApp) checkUpdates(p *tab) {
-	a.run(yourAppPage, "sh push")
-	p.awaitText("#export", "Hello from gopush!")
-	a.eval("finish_export(42)")
-	p.awaitText("#export", "Your export is ready.")
-
+// checkComments lets Ben comment while Ada types, and then sends Ada's comment.
+func (a *yourApp) checkComments(p *tab) {
+	p.fill("[name=text]", "half")
 	a.comment(`<img src=x onerror="window.attacked = true">`)
 	a.expectComments(p)
 	p.expectValue(`document.querySelectorAll("img").length + " " + window.attacked`, "0 undefined")
 
-	a.eval("notify_of_comment(42, db.comments[0])")
-	p.awaitInElement(".gopush-badge", "1")
-	// The command exits with 1 behind a proxy, where it cannot confirm a delivery yet.
-	report := testkit.RunToEnd(a.t, a.command(strings.TrimSpace(a.block(yourAppPage, "sh why"))+" || true"))
-	if !testkit.MessageIDPattern.MatchString(report) {
-		a.t.Errorf("gopush why lists no message: %s", report)
-	}
+	p.insertText(" and half")
+	p.click("Send")
+	a.comments = append(a.comments, "ada: half and half")
+	a.expectComments(p)
+	p.await(`document.querySelector("[name=text]").value === ""`)
 
-	for keys, want := range map[string]string{"team:7 user:42": "200", "team:8": "403", "team:7 user:43": "403"} {
-		p.expectValue(`fetch("/live-token?keys=`+keys+`").then(({status}) => status)`, want)
-	}
-	token := p.evaluate(`fetch("/live-token?keys=team:7").then((r) => r.json()).then(({token}) => token)`)
-	for _, key := range []string{"team:8", "user:43", "inbox:#43"} {
+	token := p.evaluate(yourAppElement + `.getAttribute("token")`)
+	for _, key := range []string{"team:8", "page:#43", "inbox:#43"} {
 		a.expectSubscribeStatus(key, token, http.StatusForbidden)
 	}
-	p.expectNoErrors()
 }
 
-// checkSlowLoad posts a comment that the loading page's data includes, and one that it lacks.
-func (a *yourApp) checkSlowLoad(p *tab) {
-	for _, gate := range []string{"before-read", "after-read"} {
-		a.hold(gate, func() { p.evaluate("window.isOld = true; setTimeout(() => location.reload())") }, func() { a.comment(gate) })
-		p.await("!window.isOld")
-		a.expectComments(p)
+// checkWhy checks that gopush why succeeds, and lists only the newest signal.
+func (a *yourApp) checkWhy() {
+	var report []byte
+	if !pollBrowser(func() bool {
+		var err error
+		report, err = a.command(a.block(yourAppPage, "sh why")).CombinedOutput()
+		return err == nil && strings.Count(string(report), "\n") == 1 && strings.Contains(string(report), `Sent to the live pages of user "42".`)
+	}) {
+		a.t.Errorf("gopush why prints: %s", report)
 	}
 }
 
-func (a *yourApp) checkBackButton(p *tab, keepsWindow bool) {
-	p.evaluate("window.isKept = true")
-	p.click("Home")
-	p.await(`location.pathname === "/" && !document.querySelector("#comments")`)
-	if keepsWindow {
-		p.expectValue("window.isKept", "true")
+// checkSession checks that a page view prolongs the session, and that a refresh does not.
+func (a *yourApp) checkSession() {
+	session := a.request("GET", "/login/ada", "", http.Header{}).Cookies()[0]
+	header := http.Header{"Cookie": {session.Name + "=" + session.Value}}
+	view := a.request("GET", "/teams/7", "", header)
+	header.Set("Gopush-Refresh", "1")
+	refresh := a.request("GET", "/teams/7", "", header)
+
+	if len(view.Cookies()) != 1 || len(refresh.Cookies()) != 0 || refresh.StatusCode != http.StatusOK {
+		a.t.Errorf("a page view sets the cookies %v, and a refresh gets %s with %v", view.Cookies(), refresh.Status, refresh.Cookies())
 	}
-	a.comment("while away")
-	p.evaluate("setTimeout(() => history.back())")
-	a.expectComments(p)
 }
 
-// checkTurbo pushes a Turbo Stream, and lets Turbo morph the page into a version that lacks a
-// comment which the page has already got.
-func (a *yourApp) checkTurbo(p *tab) {
-	a.eval(`live.push("team:7", '<turbo-stream action="update" target="export"><template>By Turbo</template></turbo-stream>')`)
-	p.awaitText("#export", "By Turbo")
+// checkPreviews moves the progress bar from a job, and with the command whose value is not saved.
+func (a *yourApp) checkPreviews(p *tab) {
+	const bar = `document.querySelector("#export")`
+	p.await(bar + ".value === 0")
+	a.eval("report_progress(42, 30)")
+	p.await(bar + ".value === 30")
 
-	p.navigate(a.url + "/teams/7")
-	refresh := func() {
-		p.evaluate(`addEventListener("turbo:morph", () => window.isMorphed = true); Turbo.visit(location.href, { action: "replace" })`)
-	}
-	a.hold("after-read", refresh, func() {
-		a.comment("while morphing")
-		p.awaitList("#comments li", a.comments...)
-	})
-	p.await("window.isMorphed")
-	a.expectComments(p)
+	p.evaluate(`new MutationObserver(() => window.hasJumped ||= ` + bar + `.value === 75).observe(` + bar + `, { attributes: true })`)
+	a.run(yourAppPage, "sh push")
+	p.await("window.hasJumped && " + bar + ".value === 30")
 }
 
-func (a *yourApp) checkExpiredToken(p *tab) {
-	// A replay from the page's first position would replace the element that has this mark.
-	p.evaluate(`document.querySelector("#comments li:last-child").isMarked = true`)
-	a.eval(`setattr(live, "LIFETIME", 2)`)
-	a.hold("token", a.disconnect, func() {})
-	a.hold("token", func() {}, func() {
-		a.eval(`setattr(live, "LIFETIME", 600)`)
-		a.comment("after the expiry")
-	})
-	a.expectComments(p)
-	p.expectValue(`[...document.querySelectorAll("#comments li")].some((item) => item.isMarked)`, "true")
-}
-
-// checkRestart crashes the node under an open page. Another page loads while the node is down, and
-// a comment's push has to be retried.
-func (a *yourApp) checkRestart(p *tab) {
-	p.evaluate("window.isKept = true")
-	a.process.Kill()
-	p.await("!" + liveUpdates + ".hidden")
-	other := p.newSibling()
-	other.navigate(a.url + "/teams/7")
-	loads := a.eval(`loads["team"]`)
-
-	a.comments = append(a.comments, "ada: during the restart")
-	post := func() {
-		p.evaluate(`void fetch("/teams/7", { method: "POST", redirect: "manual", body: new URLSearchParams({ text: "during the restart" }) })`)
-	}
-	a.hold("commit", post, func() {})
-	a.startNode()
-	a.expectComments(p)
-	a.expectComments(other)
-	p.expectValue("window.isKept", "true")
-	if got := a.eval(`loads["team"]`); got != loads {
-		a.t.Errorf("the team's page has been loaded %s times, want still %s", got, loads)
-	}
-	other.navigate("about:blank")
-
-	a.eval("notify_of_comment(42, db.comments[0])")
+// checkBell sends two notifications, and retries the first.
+func (a *yourApp) checkBell(p *tab) {
+	a.eval("[notify_of_comment(42, db.comments[i]) for i in (0, 0, 1)]")
 	p.awaitInElement(".gopush-badge", "2")
 }
 
-// checkGap deletes a message that the page has missed. The page then reloads, but only once if the
-// backend keeps rendering the position from before the gap.
-func (a *yourApp) checkGap(p *tab) {
-	loseComment := func() {
-		a.comment("lost")
-		testkit.DoHTTP(a.t, "DELETE", a.node.AdminURL("/v1/keys/team:7/messages"), "")
-	}
-	a.hold("token", a.disconnect, loseComment)
-	p.await("!window.isKept")
+// checkBackButton returns to the team's page, which the bell's notifications are about.
+func (a *yourApp) checkBackButton(p *tab) {
+	a.comment("while away")
+	p.evaluate("setTimeout(() => history.back())")
 	a.expectComments(p)
+	p.press("Tab") // The bell marks notifications as read only for an active user.
+	p.awaitInElement(".gopush-badge")
+}
 
-	p.evaluate("sessionStorage.clear(); window.isKept = true")
-	a.eval(`setattr(live, "position", {key: live.position(key) for key in ["team:7", "user:42"]}.get), loads.clear()`)
-	a.hold("token", a.disconnect, loseComment)
-	p.await("!window.isKept && " + liveUpdates + ".controller.signal.aborted")
-	p.awaitText("live-updates", "This page may be out of date.")
-	p.expectValue(liveUpdates+".hidden", "false")
-	p.awaitList("#comments li", a.comments...)
-	if got := a.eval(`loads["team"]`); got != "1" {
-		a.t.Errorf("the page has been reloaded %s times, want once", got)
-	}
+// checkSlowLoad posts a comment after the loading page has read its data.
+func (a *yourApp) checkSlowLoad(p *tab) {
+	p.navigate("about:blank")
+	load := func() { p.evaluate("setTimeout(() => location = " + quoteJS(a.url+"/teams/7") + ")") }
+	a.hold("after-read", load, func() { a.comment("while loading") })
+	a.expectComments(p)
+}
+
+// checkRestart crashes the node under an open page. A returning visitor loads another page while
+// the node is down, and a comment's signal is lost.
+func (a *yourApp) checkRestart(p *tab) {
+	p.fill("[name=text]", "unsent")
+	a.process.Kill()
+	returning := p.newSibling()
+	returning.navigate(a.url + "/teams/7")
+	a.comment("during the restart")
+	p.await(yourAppElement + `.matches("[stale=offline]")`)
+
+	a.startNode()
+	returning.awaitList("#comments li", a.comments...)
+	a.expectComments(p)
+	p.expectValue(`document.querySelector("[name=text]").value`, "unsent")
+}
+
+func (a *yourApp) checkRemovedUser(p *tab) {
+	visible := a.comments
+	a.eval(`TEAMS["ada"].clear()`)
+	a.comment("secret")
+	p.await(yourAppElement + `.matches("[stale=stopped]")`)
+	p.awaitList("#comments li", visible...)
 }

@@ -6,16 +6,17 @@ import threading
 from types import SimpleNamespace
 from typing import Any
 
-from flask import Flask, Response, abort, redirect, request
+from flask import Flask, Response, abort, redirect, render_template, request, session
 
 app = Flask("app", root_path=os.getcwd())
-app.jinja_env.globals["push_public_url"] = os.environ["PUSH_PUBLIC_URL"]
+app.secret_key = "only for tests"
+app.config["TEMPLATES_AUTO_RELOAD"] = True
 
 TEAMS = {"ada": [7], "ben": [7], "eve": [8]}
 
 
 def current_user() -> SimpleNamespace | None:
-    name = request.cookies.get("user", "")
+    name = session.get("user") or request.headers.get("Test-User", "")
     if name not in TEAMS:
         return None
     return SimpleNamespace(id=42 + list(TEAMS).index(name), name=name, team_ids=TEAMS[name])
@@ -41,7 +42,6 @@ class Gate:
 
 
 gates: dict[str, Gate] = collections.defaultdict(Gate)
-loads: collections.Counter[str] = collections.Counter()
 
 
 class Database:
@@ -50,11 +50,9 @@ class Database:
         self.exports: dict[int, SimpleNamespace] = {}
 
     def commit(self) -> None:
-        gates["commit"].wait()
+        pass
 
     def comments_of(self, team_id: int) -> list[SimpleNamespace]:
-        loads["team"] += 1
-        gates["before-read"].wait()
         comments = [comment for comment in self.comments if comment.team_id == team_id]
         gates["after-read"].wait()
         return comments
@@ -65,27 +63,34 @@ class Database:
         return comment
 
     def export_of(self, user_id: int) -> SimpleNamespace:
-        return self.exports.get(user_id, SimpleNamespace(state="running"))
+        return self.exports.get(user_id, SimpleNamespace(percent=0))
 
-    def save_export(self, user_id: int, state: str) -> SimpleNamespace:
-        self.exports[user_id] = SimpleNamespace(state=state)
+    def save_export(self, user_id: int, percent: int) -> SimpleNamespace:
+        self.exports[user_id] = SimpleNamespace(percent=percent)
         return self.exports[user_id]
 
 
 db = Database()
 
 
-@app.before_request
-def pass_token_gate() -> None:
-    if request.path == "/live-token" and "keys" in request.args:
-        gates["token"].wait()
-
-
 @app.get("/login/<name>")
 def login(name: str) -> Any:
-    response = redirect("/teams/7")
-    response.set_cookie("user", name)
-    return response
+    session.permanent = True  # Flask then prolongs the session with each request.
+    session["user"] = name
+    return redirect("/teams/7")
+
+
+@app.get("/")
+def home() -> str:
+    user = current_user() or abort(401)
+    return render_template("home.html", user=user, export=db.export_of(user.id))
+
+
+@app.get("/teams/<int:team_id>")
+def team(team_id: int) -> str:
+    user = member_of(team_id)
+    comments = db.comments_of(team_id)
+    return render_template("team.html", user=user, team_id=team_id, comments=comments)
 
 
 @app.post("/test")
