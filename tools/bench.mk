@@ -6,7 +6,7 @@ RUNS  ?= 3
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-.PHONY: bench measure grow bench-peers bench-redis bench-cluster bench-keys bench-crowd bench-release bench-app bench-tls bench-render peers-deps
+.PHONY: bench measure grow bench-peers bench-redis bench-cluster bench-keys bench-crowd bench-release bench-app bench-tls bench-pages bench-render peers-deps
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
@@ -52,8 +52,14 @@ bench-app: build bin/gopush-release bin/appload ## Measure the load of an app wi
 COMPARE_TLS = bin/appload -stores pebble -in-flight 16 -rows 'broadcast|message|reconnect|heartbeat|receipt'
 
 bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, and write the tables (about 8 minutes)
-	$(COMPARE_TLS) -servers gopush,gopush-memory,mosquitto-qos1,gopush-unstored,mosquitto $(or $(ARGS),-table tls-mosquitto) compare:3000:5
+	$(COMPARE_TLS) -servers gopush,gopush-memory,gopush-xadd,mosquitto-qos1,gopush-unstored,mosquitto $(or $(ARGS),-table tls-mosquitto) compare:3000:5
 	$(COMPARE_TLS) -servers gopush,gopush-plain,centrifuge,nchan $(or $(ARGS),-table tls-web) compare:3000:5
+
+COMPARE_PAGES = bin/appload -stores pebble -in-flight 16 -servers gopush,mercure,nchan
+
+bench-pages: build bin/mercure bin/appload ## Compare page views, reconnects and broadcasts with Mercure and Nchan, and write the tables (about 3 minutes)
+	$(COMPARE_PAGES) $(or $(ARGS),-table pages) pages:3000:5
+	$(COMPARE_PAGES) $(or $(ARGS),-table pages-h2) pages-h2:3000:5
 
 bench-render: bin/peers ## Write the tables and plots of the benchmarks from bench/results
 	bin/peers render
@@ -75,6 +81,17 @@ bin/durable-streams-reference: tools/durablestreams/package-lock.json | bin
 bin/durable-streams-caddy:
 	GOBIN=$(CURDIR)/bin $(GO) install github.com/durable-streams/durable-streams/packages/caddy-plugin/cmd/caddy@v0.0.0-20260116005712-42bf4d3b3e45
 	mv bin/caddy $@
+
+# Mercure is under the AGPL, so it is built as its own program, and no module of gopush requires it.
+# It needs Go 1.27. "go install" refuses a module with a replace directive, hence the empty module.
+# MERCURE_UPGRADES can list newer versions of its dependencies, each as MODULE@VERSION.
+MERCURE := github.com/dunglas/mercure/caddy/mercure
+bin/mercure: | bin new-go
+	mkdir -p $@-build
+	echo 'module hub' >$@-build/go.mod
+	$(NEW_GO) -C $@-build get $(MERCURE)@v1.1.7 $(MERCURE_UPGRADES)
+	$(NEW_GO) -C $@-build build -tags nobadger,nomysql,nopgx -o ../mercure $(MERCURE)
+	rm -r $@-build
 
 bin/gopush-release: FORCE | bin
 	GO="$(GO)" sh tools/build-commit.sh '$(RELEASE)' $@

@@ -124,19 +124,27 @@ func (r *rig) awaitRestOf(pid int) {
 }
 
 // addPhones registers a phone for each of the first n users.
-func (r *rig) addPhones(n int) {
+func (r *rig) addPhones(n int) { r.addPhonesTo(r.cluster[0], 0, n) }
+
+// addPhonesTo registers a phone for each of n users, whose numbers begin with first.
+func (r *rig) addPhonesTo(to *node, first, n int) {
 	send := func(phones ...string) {
-		r.postAdmin("/v1/phones/import", `{"phones":[`+strings.Join(phones, ",")+`]}`)
+		r.post("http://"+to.admin+"/v1/phones/import", `{"phones":[`+strings.Join(phones, ",")+`]}`)
 	}
 	inBatches(n, 250, send, func(i int) string {
-		return fmt.Sprintf(`{"user":%q,"app":"ios","token":%q}`, r.user(i), phoneToken(r.user(i)))
+		user := r.user(first + i)
+		return fmt.Sprintf(`{"user":%q,"app":"ios","token":%q}`, user, phoneToken(user))
 	})
 }
 
 func (r *rig) signToken(user string) string {
-	encode, now := base64.RawURLEncoding.EncodeToString, time.Now().Unix()
-	claims := fmt.Appendf(nil, `{"sub":%q,"iat":%d,"exp":%d}`, user, now, now+3600)
-	signed := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(claims)
+	now := time.Now().Unix()
+	return r.signJWT(`{"alg":"HS256"}`, fmt.Sprintf(`{"sub":%q,"iat":%d,"exp":%d}`, user, now, now+3600))
+}
+
+func (r *rig) signJWT(header, claims string) string {
+	encode := base64.RawURLEncoding.EncodeToString
+	signed := encode([]byte(header)) + "." + encode([]byte(claims))
 	mac := hmac.New(sha256.New, []byte(r.jwtSecret))
 	mac.Write([]byte(signed))
 	return signed + "." + encode(mac.Sum(nil))

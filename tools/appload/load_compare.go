@@ -25,40 +25,12 @@ const (
 // These rows need a restart of the node, so they follow the others.
 const firstReceiptRow, resumeRow, subscribeRow = "first receipt", "resume after a restart", "subscribe after a restart"
 
-// A comparison lets servers take short turns with the same operations, so that they share the
-// machine's changes of speed.
-type comparison struct {
-	*rig
-	subjects   []*subject
-	rounds     int
-	turns      int    // counts the calls of nextOrder
-	news, live string // the shared keys with and without receipts
-	resident   result // the memory after each round
-	results    []result
-}
-
-// An operation is a row of a comparison.
-type operation struct {
-	name, label string // the name is for the flag -rows, and the label for tables
-	// A round makes the operation for the first n clients of each server, in turns of perTurn.
-	n, perTurn int
-	// do makes the operation for some of the clients of a server. It may be nil.
-	do func(s *subject, clients []*subscriber)
-	// wait is how long a round continues afterwards, so that the cost of deferred work counts too.
-	wait time.Duration
-
-	prepare func(*subject) // runs before each round and is not measured; may be nil
-}
-
 // runCompare measures the servers of the flag -servers. Each client subscribes to its own inbox, to
 // a shared inbox, and to a shared key without receipts.
 func runCompare(r *rig, clients, rounds int) {
-	c := &comparison{rig: r, rounds: max(rounds, 1), news: "news:" + r.prefix, live: livePrefix + r.prefix}
-	c.resident = newResult("Highest resident memory, apart from the program file (MB)")
-	c.resident.showsHighest = true
-	isSelected := func(op operation) bool { return r.rows.MatchString(op.name) }
+	c := newComparison(r, rounds)
 	laterRows := []string{firstReceiptRow, resumeRow, subscribeRow}
-	if !slices.ContainsFunc(c.operations(clients), isSelected) && !slices.ContainsFunc(laterRows, r.rows.MatchString) {
+	if !slices.ContainsFunc(c.operations(clients), c.isSelected) && !slices.ContainsFunc(laterRows, r.rows.MatchString) {
 		r.fail(fmt.Errorf("-rows %q matches no row of a comparison; -h lists the rows", r.rows))
 		return
 	}
@@ -70,6 +42,7 @@ func runCompare(r *rig, clients, rounds int) {
 		c.addClients(s, clients)
 	}
 	sleep(c.ctx, burstDelay)
+	c.measureIdleCosts()
 
 	for _, op := range c.operations(clients) {
 		c.takeTurns(op, c.subjects)
@@ -136,20 +109,21 @@ func (c *comparison) operations(clients int) []operation {
 		{
 			name: "private message", label: fmt.Sprintf("Private message, %d sent concurrently (µs)", c.inFlight),
 			n: clients, perTurn: 250, wait: receiptDelay,
-			do: func(s *subject, subs []*subscriber) { c.each(len(subs), func(i int) { private(s, subs[i]) }) },
+			do: func(s *subject, from, to int) { c.each(to-from, func(i int) { private(s, s.subscribers[from+i]) }) },
 		},
 		{
 			name: "single message", label: "Private message, one at a time (µs)",
 			n: min(clients, 600), perTurn: 50, wait: receiptDelay,
-			do: func(s *subject, subs []*subscriber) {
-				for _, sub := range subs {
+			do: func(s *subject, from, to int) {
+				for _, sub := range s.subscribers[from:to] {
 					private(s, sub)
 				}
 			},
 		},
 		{
 			name: "reconnect", label: "Reconnect with a full TLS handshake (µs)",
-			n: min(clients, 300), perTurn: 50, do: c.reconnect, wait: 2 * receiptDelay,
+			n: min(clients, 300), perTurn: 50, wait: 2 * receiptDelay,
+			do: func(s *subject, from, to int) { c.reconnect(s, s.subscribers[from:to]) },
 		},
 		{
 			name: "heartbeat", label: "Heartbeat of an idle client, with the server's background work (µs)",
@@ -188,102 +162,10 @@ func (c *comparison) measureReturn(name string, node *subject) {
 		c.awaitReceipts(node, 2*receiptDelay)
 	})
 	c.measure("the next broadcast", len(all), func() {
-		c.broadcast(c.news)(node, all)
+		c.broadcast(c.news)(node, 0, len(all))
 		c.awaitReceipts(node, receiptDelay)
 	})
 	c.each(len(all), func(i int) { all[i].leave() })
-}
-
-// takeTurns measures and prints the CPU time of an operation for each of the subjects, if the flag
-// -rows selects it.
-func (c *comparison) takeTurns(op operation, subjects []*subject) {
-	if !c.rows.MatchString(op.name) || len(subjects) == 0 {
-		return
-	}
-	defer c.startProfile(op.name)()
-
-	each := func(total time.Duration) float64 { return float64(total.Microseconds()) / float64(op.n) }
-	costs, storeCosts := newResult(op.label), []float64{}
-	for range c.roundsOf(op) {
-		for _, s := range subjects {
-			if op.prepare != nil {
-				op.prepare(s)
-			}
-		}
-
-		storeBefore := cpuTime(c.store.pid)
-		for s, used := range c.runRound(op, subjects) {
-			costs.add(s, each(used))
-			c.resident.add(s, residentMB(s.pid))
-		}
-		storeCosts = append(storeCosts, each(cpuTime(c.store.pid)-storeBefore))
-	}
-
-	c.results = append(c.results, costs)
-	for _, s := range subjects {
-		c.note("%-27s %-26s %-28s µs; ratio to the first %.2f", op.name, s.name, medianAndRange(costs.values[s]), costs.ratio(s, subjects[0]))
-	}
-	if c.store.pid != 0 {
-		c.note("%-27s %-26s %-28s µs", op.name, c.store.name, medianAndRange(storeCosts))
-	}
-}
-
-// runRound returns the CPU time that each server has used for one round of an operation.
-//
-// A server is charged only for its own turns, so that its heartbeats during the other turns do not
-// count. A node saves its receipts after its turn, however, so it is charged for the whole round.
-// An operation without turns charges all servers for its time of waiting.
-func (c *comparison) runRound(op operation, subjects []*subject) map[*subject]time.Duration {
-	used, atStart := map[*subject]time.Duration{}, map[*subject]time.Duration{}
-	for _, s := range subjects {
-		used[s], atStart[s] = 0, cpuTime(s.pid)
-	}
-
-	for from := 0; op.do != nil && from < op.n && c.err() == nil; from += op.perTurn {
-		for _, s := range c.nextOrder(subjects) {
-			before := cpuTime(s.pid)
-			op.do(s, s.subscribers[from:min(from+op.perTurn, op.n)])
-			used[s] += c.awaitEndOfTurn(s) - before
-		}
-	}
-	sleep(c.ctx, op.wait)
-
-	for _, s := range subjects {
-		if s.savesReceiptsLater() || op.do == nil {
-			used[s] = c.awaitReceipts(s, 0) - atStart[s]
-		}
-	}
-	return used
-}
-
-// nextOrder returns the subjects in an order that rotates with each call.
-func (c *comparison) nextOrder(subjects []*subject) []*subject {
-	c.turns++
-	first := c.turns % len(subjects)
-	return slices.Concat(subjects[first:], subjects[:first])
-}
-
-// awaitEndOfTurn waits until a server is nearly idle, because it may still be reading the clients'
-// acknowledgements. It returns the server's CPU time.
-func (c *comparison) awaitEndOfTurn(s *subject) time.Duration {
-	const interval = 5 * time.Millisecond
-	used := cpuTime(s.pid)
-	for range time.Second / interval {
-		before := used
-		sleep(c.ctx, interval)
-		if used = cpuTime(s.pid); used-before < interval/10 {
-			break
-		}
-	}
-	return used
-}
-
-// roundsOf returns the number of rounds for op. An operation that mostly waits gets fewer.
-func (c *comparison) roundsOf(op operation) int {
-	if op.do == nil || op.prepare != nil {
-		return min(c.rounds, 3)
-	}
-	return c.rounds
 }
 
 func (c *comparison) reconnect(s *subject, clients []*subscriber) {
@@ -294,10 +176,10 @@ func (c *comparison) reconnect(s *subject, clients []*subscriber) {
 }
 
 // broadcast returns a function that pushes a message to a shared key, and waits until it arrives.
-func (c *comparison) broadcast(key string) func(*subject, []*subscriber) {
-	return func(s *subject, clients []*subscriber) {
+func (c *comparison) broadcast(key string) func(s *subject, from, to int) {
+	return func(s *subject, from, to int) {
 		c.check(s.publish(key))
-		for _, sub := range clients {
+		for _, sub := range s.subscribers[from:to] {
 			sub.awaitMessage()
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // A variant that did more or less than its column says would make the comparison unfair.
@@ -23,7 +25,7 @@ func TestVariantsDoOnlyTheirWork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c, s := startComparison(t, binary, name)
-			c.broadcast(c.news)(s, s.subscribers)
+			c.broadcast(c.news)(s, 0, len(s.subscribers))
 			if w.hasReceipts {
 				c.await("a receipt", func() bool { return countReceipts(c, s) > 0 })
 			}
@@ -97,11 +99,22 @@ func TestTableSaysWhatEachServerDoes(t *testing.T) {
 		"| Work or cost | gopush | Nchan |",
 		"| Keeps a message for offline clients | on disk | in memory |",
 		"| Records that a client has received it | yes | no |",
-		"| Memory | 90 (70–90) | 8.2 (8.2–8.2) |",
+		"| Memory | 90 (70–90) | 8.2 |",
 		"| Reconnect | 1,050 (1,000–2,100) | not measured |",
 	} {
 		if !slices.Contains(lines, want) {
 			t.Errorf("the table lacks the line %q:\n%s", want, strings.Join(lines, "\n"))
 		}
 	}
+}
+
+func TestIdleCostIsSubtracted(t *testing.T) {
+	t.Parallel()
+	m := meter{cpuAtStart: time.Second, idleShare: 0.25}
+	synctest.Test(t, func(t *testing.T) {
+		m.began = time.Now().Add(-8 * time.Second)
+		if got := m.costUntil(6 * time.Second); got != 3*time.Second {
+			t.Errorf("5s of CPU time in 8s, with a quarter of a core when idle, cost %v, want 3s", got)
+		}
+	})
 }

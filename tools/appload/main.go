@@ -53,6 +53,9 @@ Loads:
   grow:USERS              the size of the store with a tenth of the users and with all, and the time of a copy
   lifetimes:USERS:SECONDS the size of the store during ten lifetimes of its messages
   compare:CLIENTS:ROUNDS  memory, broadcasts, private messages, reconnects and heartbeats of the -servers, in turns
+  pages:PAGES:ROUNDS      memory, page views, broadcasts and reconnects of the -servers, as behind a proxy
+  pages-h2:PAGES:ROUNDS   the same without a proxy, over TLS and HTTP/2
+  wake:PUSHES:RATE        a push that wakes a phone, at RATE a second, for the -servers gopush and gopush=FILE
   table:USERS:MESSAGES    the baseline: an indexed table under pgbench (only with postgres)
 
 The default is ` + defaultLoads + `
@@ -62,8 +65,13 @@ message", "reconnect", "heartbeat", "first receipt", "resume after a restart" an
 restart". Its servers are the following, of which the variants of gopush need -stores pebble:
   gopush                  the node with its defaults; gopush=FILE runs another binary
   gopush-memory           a variant with messages in memory, and receipts, like mosquitto-qos1
+  gopush-xadd             the same with a publisher that sends XADD on one connection
   gopush-plain            a variant with messages in memory, and no receipts, like centrifuge and nchan
   gopush-unstored         a variant that stores nothing, like mosquitto
+
+The loads for pages have the rows "page view", "view after a change", "broadcast of a signal",
+"broadcast of HTML" and "reconnect". They need -stores pebble, and their servers are gopush,
+gopush=FILE, mercure and nchan.
 
 A row has the costs of one operation: the CPU time of the nodes and of the store, their sum in plain
 stored pushes, the round trips and bytes to the store, and the calls of pages. The failed calls and
@@ -109,6 +117,7 @@ func run() error {
 	binaries := flag.String("gopush", "bin/gopush", "the binaries to measure, separated by commas")
 	stores := flag.String("stores", "pebble,redis,postgres", "the stores, separated by commas")
 	tapTarget := flag.String("tap", "", "run as the tap for the store at this address (internal)")
+	isBrowsers := flag.Bool("browsers", false, "run as the browsers of one server (internal)")
 	flag.IntVar(&opts.nodes, "nodes", 1, "the number of nodes with a shared store")
 	flag.IntVar(&opts.inFlight, "in-flight", 8, "the number of concurrent operations in a row")
 	flag.DurationVar(&opts.delay, "delay", 0, "the distance to a shared store, such as 1ms")
@@ -124,6 +133,9 @@ func run() error {
 	flag.Parse()
 	if *tapTarget != "" {
 		return serveTap(*tapTarget, opts.delay)
+	}
+	if *isBrowsers {
+		return serveBrowsers(os.Stdin, os.Stdout)
 	}
 	if opts.nodes < 1 || opts.inFlight < 1 {
 		return errors.New("-nodes and -in-flight must be at least 1")
@@ -148,7 +160,7 @@ func run() error {
 		}
 		return generated.Update(table.page, map[string]string{opts.table: text})
 	}
-	if opts.table != "" && !strings.HasPrefix(flag.Arg(0), "compare:") {
+	if opts.table != "" && !strings.HasPrefix(flag.Arg(0), "compare:") && !strings.HasPrefix(flag.Arg(0), "pages") {
 		return fmt.Errorf("-table %s needs a comparison as its load; only inboxes, sql and campaign have their own loads", opts.table)
 	}
 
@@ -168,7 +180,7 @@ func parseLoads(args []string) ([]load, error) {
 		"grow": runGrow, "lifetimes": runLifetimes,
 		"costs": runCosts, "singly": runSingly, "pushes": runPushes, "versions": runVersions, "shared": runShared,
 		"restart": runRestart, "campaign": runCampaign, "audience": runAudience, "idle": runIdle, "table": runTable,
-		"priority": runPriority, "compare": runCompare,
+		"priority": runPriority, "compare": runCompare, "pages": runProxiedPages, "pages-h2": runDirectPages, "wake": runWake,
 	}
 	if len(args) == 0 {
 		args = strings.Fields(defaultLoads)

@@ -59,18 +59,18 @@ func (r *rig) measure(name string, n int, do func()) {
 		do()
 		return
 	}
-	defer r.startProfile(name)()
+	defer r.startProfile(r.cluster[0], name)()
 	before := r.sample()
 	do()
 	r.printRow(name, n, before)
 }
 
 // startProfile begins a CPU profile if the flag -profiles is set. The result waits for its end.
-func (r *rig) startProfile(name string) (wait func()) {
+func (r *rig) startProfile(n *node, name string) (wait func()) {
 	var profile sync.WaitGroup
-	if r.profiles != "" {
+	if r.profiles != "" && n != nil {
 		file := filepath.Join(r.profiles, r.store.name+"-"+r.prefix+strings.ReplaceAll(name, " ", "-")+".pprof")
-		profile.Go(func() { r.check(os.WriteFile(file, []byte(r.getOps("/debug/pprof/profile?seconds=4")), 0o644)) })
+		profile.Go(func() { r.check(os.WriteFile(file, []byte(r.getOpsOf(n, "/debug/pprof/profile?seconds=4")), 0o644)) })
 	}
 	return profile.Wait
 }

@@ -67,14 +67,7 @@ func (r *rig) startMosquitto(s *subject, public string) {
 		if _, err := conn.Write(mqttPacket(mqttPublishQoS1, mqttTopic(key)+string(id)+payload)); err != nil {
 			return err
 		}
-		select {
-		case <-acks: // Any acknowledgement keeps the number of messages in flight within the limit.
-			return nil
-		case <-r.ctx.Done():
-			return r.err()
-		case <-time.After(time.Minute):
-			return fmt.Errorf("%s has not acknowledged a message", s.name)
-		}
+		return r.awaitAck(s.name, acks)
 	}
 }
 

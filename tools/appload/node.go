@@ -16,6 +16,7 @@ import (
 type node struct {
 	name, public, admin, ops string
 	binary, settings         string // the program, and its configuration file
+	isBehindProxy            bool   // the public listener has no TLS
 	cmd                      *exec.Cmd
 	pid                      int
 }
@@ -104,9 +105,39 @@ func (r *rig) newNode(name string) *node {
 	}
 }
 
+// newVariant returns a further node with its own settings. If binary is empty, the node has the
+// rig's program.
+func (r *rig) newVariant(binary, settings string) *node {
+	if r.store.name != "pebble" {
+		r.fail(fmt.Errorf("%s with the servers %s needs -stores pebble", r.load, r.servers))
+	}
+
+	n := r.newNode(fmt.Sprint("variant", len(r.cleanups))) // The number makes the name unique.
+	n.settings = n.name + ".toml"
+	r.writeFile(n.settings, []byte(settings))
+	if binary != "" {
+		var err error
+		n.binary, err = filepath.Abs(binary)
+		r.check(err)
+	}
+	return n
+}
+
+// settingsWithoutPhones returns the rig's settings without the phone app.
+func (r *rig) settingsWithoutPhones() string {
+	return strings.Replace(r.readFile("gopush.toml"), fmt.Sprintf(appSettings, r.apns.URL), "", 1)
+}
+
 func (r *rig) startNode(n *node) {
+	if r.err() != nil {
+		return
+	}
+	public := n.public
+	if !n.isBehindProxy {
+		public += "?tls_cert=cert.pem&tls_key=key.pem"
+	}
 	n.cmd = r.command(n.binary, "serve", "--config", n.settings, "--node", n.name, "--data", n.name, "--log-level", "error",
-		"--public", n.public+"?tls_cert=cert.pem&tls_key=key.pem", "--admin", n.admin, "--ops", n.ops)
+		"--public", public, "--admin", n.admin, "--ops", n.ops)
 	n.cmd.Stderr = os.Stderr
 	n.pid = r.start(n.cmd, syscall.SIGKILL)
 	r.await("the node to start", func() bool {

@@ -49,7 +49,7 @@ func (r result) cell(s *subject, withRange bool) string {
 	if r.showsHighest {
 		figure = slices.Max(values)
 	}
-	if !withRange {
+	if !withRange || len(values) == 1 {
 		return round(figure)
 	}
 	return fmt.Sprintf("%s (%s–%s)", round(figure), round(slices.Min(values)), round(slices.Max(values)))

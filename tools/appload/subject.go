@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"syscall"
+	"time"
 )
 
 // A work describes what a server does with its messages and clients in a comparison.
@@ -30,11 +31,14 @@ type work struct {
 
 const onDisk, inMemory, unstored = "on disk", "in memory", "no"
 
+const xadd = "Redis's `XADD`"
+
 // works has the work of each server, by its name in the flag -servers. The variants of gopush do
 // only the work of a peer, as far as their settings allow.
 var works = map[string]work{
 	"gopush":          {"gopush", onDisk, true, true, true, "HTTP"},
 	"gopush-memory":   {"gopush, like QoS 1", inMemory, true, true, true, "HTTP"},
+	"gopush-xadd":     {"gopush, like QoS 1, with `XADD`", inMemory, true, true, true, xadd},
 	"mosquitto-qos1":  {"Mosquitto, QoS 1", inMemory, true, true, false, "MQTT"},
 	"gopush-unstored": {"gopush, like QoS 0", unstored, false, false, true, "Redis's `PUBLISH`"},
 	"mosquitto":       {"Mosquitto, QoS 0", unstored, false, false, false, "MQTT"},
@@ -51,6 +55,7 @@ type subject struct {
 	name         string
 	node         *node // nil unless the server is gopush
 	pid          int
+	idleShare    float64 // the share of a core that the server uses without any work
 	subscribers  []*subscriber
 	resubscribes atomic.Int64
 
@@ -88,12 +93,10 @@ func (r *rig) startSubject(name string) *subject {
 // startVariant starts a further node that does only the work of s. If binary is empty, the node
 // runs the rig's program.
 func (r *rig) startVariant(s *subject, binary string) {
-	if r.store.name != "pebble" {
-		r.fail(fmt.Errorf("the server %s needs -stores pebble", s.name))
-		return
-	}
-
 	settings := r.readFile("gopush.toml")
+	if s.publisher == xadd { // The command has no option that turns wake-ups off.
+		settings = r.settingsWithoutPhones()
+	}
 	if s.storage != onDisk {
 		settings = strings.Replace(settings, `store = "pebble"`, `store = "memory"`, 1)
 	}
@@ -101,14 +104,7 @@ func (r *rig) startVariant(s *subject, binary string) {
 		settings = regexp.MustCompile(`(?m)^(inbox|wake_after) .*$`).ReplaceAllString(settings, "")
 	}
 
-	n := r.newNode(fmt.Sprint("variant", len(r.cleanups))) // The number makes the name unique.
-	n.settings = n.name + ".toml"
-	r.writeFile(n.settings, []byte(settings))
-	if binary != "" {
-		var err error
-		n.binary, err = filepath.Abs(binary)
-		r.check(err)
-	}
+	n := r.newVariant(binary, settings)
 	r.startNode(n)
 	r.useNode(s, n)
 }
@@ -118,6 +114,9 @@ func (r *rig) useNode(s *subject, n *node) {
 	s.node, s.pid = n, n.pid
 	s.connect = func(s *subscriber) error { return s.connectSDK(n.public) }
 	s.publish = r.httpPublisher("http://" + n.admin + "/v1/push/%s?wake_after=0")
+	if s.publisher == xadd {
+		s.publish = r.streamPublisher(r.dialWhenReady(s, n.admin))
+	}
 	if s.storage == unstored {
 		s.publish = r.redisPublisher(r.dialWhenReady(s, n.admin))
 	}
@@ -140,23 +139,69 @@ func (r *rig) redisPublisher(conn net.Conn) func(key string) error {
 	}
 	go io.Copy(io.Discard, conn) // The copy ends when the rig closes the connection.
 
-	send := func(args ...string) error {
-		command := fmt.Appendf(nil, "*%d\r\n", len(args))
-		for _, arg := range args {
-			command = fmt.Appendf(command, "$%d\r\n%s\r\n", len(arg), arg)
-		}
-		_, err := conn.Write(command)
-		return err
-	}
-	r.check(send("AUTH", r.apiKey))
-	return func(key string) error { return send("PUBLISH", key, payload) }
+	r.check(sendCommand(conn, "AUTH", r.apiKey))
+	return func(key string) error { return sendCommand(conn, "PUBLISH", key, payload) }
 }
 
-// startCentrifuge runs the program of tools/centrifuge, which must be beside this program.
-func (r *rig) startCentrifuge(s *subject, public string) {
+// streamPublisher returns a function that sends the Redis command XADD. Like an MQTT publisher with
+// QoS 1, all its calls share one connection, and each waits for one acknowledgement.
+func (r *rig) streamPublisher(conn net.Conn) func(key string) error {
+	if conn == nil {
+		return func(string) error { return r.err() }
+	}
+	acks := make(chan struct{}, r.inFlight)
+	go func() { // The loop ends when the rig closes the connection.
+		for lines := bufio.NewScanner(conn); lines.Scan(); {
+			switch line := lines.Text(); {
+			case strings.HasPrefix(line, "-"):
+				r.fail(fmt.Errorf("XADD: %s", line))
+			case strings.HasPrefix(line, "$"): // The message's ID follows.
+				acks <- struct{}{}
+			}
+		}
+	}()
+
+	r.check(sendCommand(conn, "AUTH", r.apiKey))
+	return func(key string) error {
+		if err := sendCommand(conn, "XADD", key, "*", "msg", payload); err != nil {
+			return err
+		}
+		return r.awaitAck("gopush", acks)
+	}
+}
+
+// awaitAck waits for any acknowledgement, which keeps the messages in flight within their limit.
+func (r *rig) awaitAck(server string, acks <-chan struct{}) error {
+	select {
+	case <-acks:
+		return nil
+	case <-r.ctx.Done():
+		return r.err()
+	case <-time.After(time.Minute):
+		return fmt.Errorf("%s has not acknowledged a message", server)
+	}
+}
+
+// sendCommand sends a Redis command with one write.
+func sendCommand(conn net.Conn, args ...string) error {
+	command := fmt.Appendf(nil, "*%d\r\n", len(args))
+	for _, arg := range args {
+		command = fmt.Appendf(command, "$%d\r\n%s\r\n", len(arg), arg)
+	}
+	_, err := conn.Write(command)
+	return err
+}
+
+// siblingProgram returns the path of a program in the folder of this program.
+func (r *rig) siblingProgram(name string) string {
 	self, err := os.Executable()
 	r.check(err)
-	cmd := r.command(filepath.Join(filepath.Dir(self), "centrifuge"), "serve", "-addr", public,
+	return filepath.Join(filepath.Dir(self), name)
+}
+
+// startCentrifuge runs the program of tools/centrifuge.
+func (r *rig) startCentrifuge(s *subject, public string) {
+	cmd := r.command(r.siblingProgram("centrifuge"), "serve", "-addr", public,
 		"-secret", r.jwtSecret, "-history=1000", "-tls-cert=cert.pem", "-tls-key=key.pem")
 	out, err := cmd.StdoutPipe()
 	if !r.check(err) {
@@ -178,22 +223,28 @@ http {
 	access_log off; keepalive_requests 10000000;
 	client_body_temp_path tmp; proxy_temp_path tmp; fastcgi_temp_path tmp; uwsgi_temp_path tmp; scgi_temp_path tmp;
 	server {
-		listen %s ssl; listen %s;
+		listen %s; listen %s;
 		ssl_certificate cert.pem; ssl_certificate_key key.pem; ssl_protocols TLSv1.3;
 		location ~ ^/push/(.+)$ { nchan_publisher http; nchan_channel_id $1; nchan_message_buffer_length 1000; }
 		location ~ ^/sub/(.+)$ {
 			nchan_subscriber; nchan_channel_id $1; nchan_channel_id_split_delimiter ",";
-			nchan_subscriber_first_message newest; nchan_websocket_ping_interval 25;
+			nchan_subscriber_first_message newest; nchan_websocket_ping_interval 25; nchan_eventsource_ping_interval 25;
 		}
 	}
 }`
 
-func (r *rig) startNchan(s *subject, public string) {
-	admin := r.freeAddress()
-	r.writeFile("nginx.conf", fmt.Appendf(nil, nchanSettings, public, admin))
+// startNginx runs nginx with Nchan, and returns the address for publishers. The parameter listen
+// has the address for subscribers, with the options of nginx's directive.
+func (r *rig) startNginx(s *subject, listen string) (admin string) {
+	admin = r.freeAddress()
+	r.writeFile("nginx.conf", fmt.Appendf(nil, nchanSettings, listen, admin))
 	s.pid = r.start(r.command("nginx", "-e", "stderr", "-p", r.dir, "-c", "nginx.conf"), syscall.SIGKILL)
 	r.dialWhenReady(s, admin)
+	return admin
+}
 
+func (r *rig) startNchan(s *subject, public string) {
+	admin := r.startNginx(s, public+" ssl")
 	s.connect = func(s *subscriber) error { return s.connectNchan(public) }
 	s.publish = r.httpPublisher("http://" + admin + "/push/%s")
 }
