@@ -170,6 +170,7 @@ func checkLicences(t *testing.T, notices string) {
 	for _, file := range []struct{ pkg, name string }{
 		{"gopush/client", "../LICENSE"},
 		{"runtime", "../../LICENSE"},
+		{"gopush/sdk/js", "node_modules/preact/LICENSE"},
 		{"github.com/klauspost/compress", "LICENSE"}, // three licences in one file
 		{"github.com/klauspost/compress", "zstd/internal/xxhash/LICENSE.txt"},
 		{"google.golang.org/grpc", "NOTICE.txt"},
