@@ -24,6 +24,9 @@ var (
 	// a heading in quotation marks.
 	citation = regexp.MustCompile(`(docs/[\w/-]+\.md)(?:#([\w-]+)|, \\?"([^"\\]+))?`)
 
+	// webAddress matches a URL, which may contain the path of another project's page.
+	webAddress = regexp.MustCompile(`https://[^\s)]+`)
+
 	// indexEntry matches a table row or a list item that begins with a link to a page.
 	indexEntry = regexp.MustCompile(`(?m)^[|-] \[[^]]+\]\(([^)#]+\.md)\)`)
 
@@ -115,6 +118,7 @@ func TestCitedPagesExist(t *testing.T) {
 	t.Parallel()
 	files := readTextFiles(t)
 	for name, text := range files {
+		text = webAddress.ReplaceAllString(text, "")
 		for _, found := range citation.FindAllStringSubmatch(commentBreak.ReplaceAllString(text, " "), -1) {
 			page, exists := files[found[1]]
 			if want := found[2] + anchor(found[3]); !exists {
