@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -55,7 +56,7 @@ func (o *storeObserver) OnAppend(from network.Host, e store.Entry, err error) {
 		return
 	}
 	number := client.ParsePayload(string(e.Payload))
-	k.tracef("store: Append from @%d of push %d as %d, epoch %d: %v", from, number, e.ID, e.Owner.Epoch, err)
+	k.tracef("store: Append from @%d of push %d as %d, epoch %d: %v", from, number, e.ID, cmp.Or(e.Owner, new(store.Owner)).Epoch, err)
 	if err != nil {
 		return
 	}

@@ -87,8 +87,13 @@ func issueToken(user string) string {
 // beginConnection is called before the subscriber subscribes on a new connection.
 func (s *subscriber) beginConnection() {
 	s.isNew = s.device == nil && !s.subscription.HasPosition
+
+	// A node reports a gap deep in a backlog by closing the connection, usually before the device has
+	// acknowledged anything. A device gets past that gap only if it sends its position, as SDKs do.
+	sendsPosition := s.key.hasDeletions && s.subscription.HasPosition
 	switch {
-	case s.device != nil:
+	case s.device != nil && !sendsPosition:
+		s.subscription.HasPosition = false
 		s.key.tracef("%s returns to its saved position on %v", s.name, s.node)
 		s.view = s.device.NewView()
 	case s.isNew:

@@ -112,7 +112,7 @@ func (c *centrifugeClient) subscribe() {
 	for i, s := range c.subs {
 		start := fmt.Sprintf(`"recover":%t,"epoch":%q,"offset":%d`, s.HasPosition, s.epoch, s.Position)
 		if s.Device != "" {
-			start = fmt.Sprintf(`"data":{"device":%q}`, s.Device)
+			start += fmt.Sprintf(`,"data":{"device":%q}`, s.Device)
 		}
 		c.send(`{"id":%d,"subscribe":{"channel":%q,%s}}`, firstSubscribeID+i, s.Key, start)
 	}

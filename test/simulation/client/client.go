@@ -22,8 +22,8 @@ type Handler interface {
 type Subscription struct {
 	Key, Token string
 	Handler    Handler
-	// Device is the name under which the nodes save the position, or "". A device never sends a
-	// position of its own. Only Centrifuge supports devices.
+	// Device is the name under which the nodes save the position, or "". The client's own position
+	// takes precedence. Only Centrifuge supports devices.
 	Device string
 
 	// HasPosition means that the next connection resumes after the ID Position.
