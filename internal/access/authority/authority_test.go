@@ -145,3 +145,56 @@ func TestCheckDoesNotAllocate(t *testing.T) {
 		t.Errorf("Check makes %v allocations, want 0", got)
 	}
 }
+
+func TestRemovalConcernsOnlyItsClients(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, namespace.Everybody)
+	user, anonymous := n.mustGrant(t, n.userCredential()), n.mustGrant(t, message.Credential{})
+	n.tokens.Forget("room")
+	if err := user.Check(grant.History); err != nil {
+		t.Errorf("the revocation of the key's tokens refuses a user who has none: %v", err)
+	}
+
+	n.Removals.Add(grant.Removal{User: "ann"})
+	if !authority.MayBeRevoked(n, user.Request()) || authority.MayBeRevoked(n, anonymous.Request()) {
+		t.Error("the removal of a user from all keys must concern that user, and no anonymous client")
+	}
+
+	forAnn := grant.OnBehalfOf("ann", "room", n.Removals)
+	n.Removals.Add(grant.Removal{Key: "room", AllUsers: true})
+	if err := forAnn.Check(grant.History); err != grant.ErrRemoved {
+		t.Errorf("a backend that acts for a removed user gets %v, want ErrRemoved", err)
+	}
+	if _, err := n.Grant(grant.ForBackend("room").Request()); err != nil {
+		t.Errorf("a backend is refused: %v", err)
+	}
+	if err := (grant.Grant{}).Check(0); err == nil {
+		t.Error("the zero value counts as a grant")
+	}
+}
+
+func TestWithdrawnSignerGetsNoGrant(t *testing.T) {
+	t.Parallel()
+	n, signed := newNode(t, namespace.Everybody), message.Credential{Kind: message.KeyJWT, Signer: 7, Bearer: &message.Bearer{}}
+	for name, r := range map[string]grant.Request{
+		"a connection":     {Signer: 7},
+		"a token":          {Credential: signed},
+		"an ignored token": {Credential: auth.OnlyBearer(signed)},
+		"a hook's answer":  {Credential: n.JWT.AnswerCredential(signed, time.Time{})},
+	} {
+		if _, err := n.Grant(r); err != auth.ErrWithdrawn || !authority.MayBeRevoked(n, r) {
+			t.Errorf("the signer of %s is withdrawn, but Grant returns %v", name, err)
+		}
+	}
+}
+
+func TestAnswerOfAHookEndsWithTheEarlierExpiry(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, namespace.Backend)
+	for _, tt := range []struct{ sent, answered, want int64 }{{0, 9, 9}, {5, 9, 5}, {9, 5, 5}} {
+		sent := message.Credential{Kind: message.BareHookAnswer, Expires: tt.sent}
+		if got := n.JWT.AnswerCredential(sent, time.Unix(tt.answered, 0)); got.Expires != tt.want || got.Kind != sent.Kind {
+			t.Errorf("%+v: got %+v", tt, got)
+		}
+	}
+}

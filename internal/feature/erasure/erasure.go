@@ -49,7 +49,6 @@ import (
 	"gopush/internal/feature/schedule"
 	"gopush/internal/feature/streams"
 	"gopush/internal/feature/usergroups"
-	"gopush/internal/feature/userkeys"
 	"gopush/internal/feature/users"
 	"gopush/internal/message"
 	"gopush/internal/peers"
@@ -69,7 +68,7 @@ type Config struct {
 	Users     *users.Service
 	Outbox    *outbox.Relay // nil if the outbox is off
 	Schedules *schedule.Service
-	Index     *userkeys.Index
+	Index     Index
 	Keys      Keys
 	Streams   *streams.Service
 	Tokens    *auth.Tokens
@@ -93,6 +92,14 @@ type Keys interface {
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 	Delete(ctx context.Context, key string, ids ...int64) (int, error)
 	Trim(ctx context.Context, key string, keep int, minID int64) (int, error)
+}
+
+// An Index lists the keys that users own. *userkeys.Index documents the methods.
+type Index interface {
+	IsComplete(ctx context.Context) (bool, error)
+	Page(ctx context.Context, user, prefix, after string, limit int) (keys []string, next string, err error)
+	Forget(ctx context.Context, user string, keys []string) error
+	Err() error
 }
 
 // A KeyForgetter deletes what a feature has stored about the deleted messages of a key.

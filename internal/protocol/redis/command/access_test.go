@@ -63,9 +63,6 @@ func TestPublicConnectionsOpenKeysWithTokens(t *testing.T) {
 		t.Errorf("HELLO 3 with a token: %q, RESP3 %v", got, c.session.RESP3())
 	}
 	c.wantReplies(row{"CLIENT GETNAME", "$2\r\nme"})
-	if tag := c.session.Tag("k"); tag != 42 {
-		t.Errorf("Tag = %d, want that of the token", tag)
-	}
 }
 
 func TestPublicConnectionsCannotRunAdminCommands(t *testing.T) {

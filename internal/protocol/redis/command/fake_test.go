@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/access/hooks"
 	"gopush/internal/base/trust"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
@@ -236,6 +237,10 @@ func (c *peer) send(line string) string {
 }
 
 func (c *peer) runWork() []byte {
+	if c.step.Ask != nil {
+		c.step.Ask(context.Background(), hooks.Caller{})(c.session)
+		return nil
+	}
 	reply, then := c.step.Work(context.Background(), nil)
 	if then != nil {
 		then(c.session)

@@ -201,16 +201,6 @@ func isTokenRefused(err error) bool {
 	return errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey)
 }
 
-// Tag returns a short fingerprint (message.Credential.Tag) of the token that the client sent for
-// key, or 0 if the client sent no token for that key.
-func (s *Session) Tag(key string) uint64 {
-	ring := s.keyring()
-	if at, found := ring.find(key); found {
-		return ring[at].credential.Tag()
-	}
-	return 0
-}
-
 // UsesTokens reports whether s has sent a token, or must send one before it may read a key.
 func (s *Session) UsesTokens() bool { return s.is(needsTokens) || len(s.keyring()) > 0 }
 
