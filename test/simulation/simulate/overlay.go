@@ -47,6 +47,10 @@ var edits = []edit{
 	{"runtime/proc.go", "pp.schedtick%61 == 0", "!simulation.isRunning && @"},
 	{"runtime/sema.go", "func internal_sync_nanotime() int64 {", "@ if b := getg().bubble; b != nil { return b.now }"},
 
+	// A full local queue would reorder its goroutines, and the runtime's own goroutines, which wake up
+	// in real time, decide when it is full.
+	{"runtime/proc.go", "if t-h < uint32(len(pp.runq)) {", "if simulation.isRunning { simulationEnqueue(gp); return }; @"},
+
 	// The order in which a context cancels its children does not depend on their addresses.
 	{"context/context.go", "children map[canceler]struct{}", "children map[canceler]uint64"},
 	{"context/context.go", "make(map[canceler]struct{})", "make(map[canceler]uint64)"},
