@@ -131,3 +131,26 @@ func TestRecheckEndsWhatTheNewSettingsForbid(t *testing.T) {
 	w.expect("the key is withdrawn", recheck(), "0 |"+refusedToken+"|||")
 	w.expect("its subscriptions", w.gateway.EndWithdrawn(t.Context(), w.guard.JWT.IsWithdrawn), "2")
 }
+
+func TestSubscriptionThatARemovalOvertakesFailsForTheBackend(t *testing.T) {
+	w := newSite(t)
+	c := w.connect(userToken("ann"))
+	got := c.call(func(s gateway.Session, do *gateway.Step) error {
+		request, sub := w.serverSideRequest(s, "k"), &Subscription{Key: "k", done: func(err error) { c.Notef("backend gets %s", nameOf(err)) }}
+		w.guard.AddRemoval(grant.Removal{User: "ann"})
+		return w.subscribeListed(s, sub, auth.Options{}, request, do)
+	})
+	w.expect("the connection stays", got, "backend gets internal: removed; k internal: removed")
+}
+
+func TestRecheckAsksForTheRightsThatASubscriptionUses(t *testing.T) {
+	w := newSite(t)
+	w.join(wish{Key: "open:present:1"}).Do(func(s gateway.Session, _ *gateway.Step) {
+		for sub, want := range map[gateway.Subscriber]string{
+			{Key: "open:present:1"}: "true false", {Key: "open:present:1", Reads: true}: "false false",
+			{Key: "room:loud:1"}: "true true", {Key: "hook:1"}: "false true",
+		} {
+			w.expect(fmt.Sprint(sub), fmt.Sprint(w.guard.rights(w.guard.requestOfSubscriber(s, sub))), want)
+		}
+	})
+}

@@ -2,12 +2,14 @@ package clients
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
 	"testing"
 	"time"
 
+	"gopush/internal/access/auth"
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
 )
@@ -126,9 +128,12 @@ func TestSubRefreshHookDecidesAboutAnExpiredSubscription(t *testing.T) {
 func TestTimerFiresForTheNextExpiryOrPing(t *testing.T) {
 	w := newSite(t)
 	expiring, early := w.connect(userToken("ann")), w.connect("")
-	_, _, _ = w.SubscribeUser(t.Context(), Selection{User: "ann"}, ServerSubscription{Key: "k", Expires: time.Unix(1, 0)})
+	expiring.call(func(s gateway.Session, do *gateway.Step) error {
+		ending, lasting := &Subscription{Key: "a", endsAt: time.Unix(1, 0)}, &Subscription{Key: "b"}
+		return errors.Join(w.SubscribeGranted(s, ending, auth.Options{}, do), w.SubscribeGranted(s, lasting, auth.Options{}, do))
+	})
 	early.Do(func(s gateway.Session, do *gateway.Step) {
-		s.SetPeriod(s.Now() + 1)
+		s.SetPeriod(s.Now() + 2)
 		w.Due(s, do)
 	})
 	for _, c := range []*client{expiring, early} {

@@ -129,7 +129,7 @@ func (m Members) convertError(err error) error {
 		return ErrTooManyMembers
 	case errors.Is(err, presence.ErrNotKept):
 		return ErrNotAvailable
-	case errors.Is(err, message.ErrUnavailable), errors.Is(err, message.ErrToken), errors.Is(err, grant.ErrRemoved):
+	case errors.Is(err, message.ErrToken), errors.Is(err, grant.ErrRemoved):
 		return accessError(err)
 	}
 	return ErrInternal

@@ -10,6 +10,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/access/hooks"
 	"gopush/internal/gateway"
+	"gopush/internal/message"
 	"gopush/internal/message/grant"
 )
 
@@ -169,7 +170,9 @@ func TestPositionOfASubscriberSkipsNoMessage(t *testing.T) {
 		c.subscribe(tt.Subscription)
 		w.expect(fmt.Sprint(tt.Recovery), fmt.Sprint(len(c.last.Join.Missed), c.last.Position == afterLoss), fmt.Sprint(tt.missed, tt.isRaised))
 	}
-	w.expect("messages follow the answer", w.startPositionOf(&gateway.Join{JoinResult: gateway.JoinResult{From: 7, More: true}}, false), "7")
+	for _, r := range []gateway.JoinResult{{From: 7, More: true}, {From: 7, Missed: make([]message.Message, 1)}} {
+		w.expect("a new device with missed messages", w.startPositionOf(&gateway.Join{JoinResult: r}, false), "7")
+	}
 }
 
 func TestSubscribeHookDecides(t *testing.T) {

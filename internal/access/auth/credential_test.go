@@ -2,6 +2,7 @@ package auth_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -93,5 +94,31 @@ func TestJWTsWithoutRegisteredTokens(t *testing.T) {
 	}
 	if _, err := j.Confirm(credential); err != nil {
 		t.Errorf("Confirm: %v", err)
+	}
+}
+
+func TestRefusalOfATokenWithDotsNamesTheLikelyCause(t *testing.T) {
+	t.Parallel()
+	tokens, s, c := newTokensWithJWT(t)
+	wantCheck(t, tokens, "k", "a.b.c", auth.ErrMalformed)
+	register(t, tokens, "k", "a.b.c", time.Second)
+	c.advance(time.Second)
+	wantCheck(t, tokens, "k", "a.b.c", auth.ErrExpired)
+
+	tokens.AcceptJWTs(newJWT(t, auth.JWTConfig{}))
+	wantCheck(t, tokens, "other", "a.b.c", message.ErrUnknownKey)
+	wantCheck(t, tokens, "other", signHMAC(t, `{}`), auth.ErrNoKey)
+	s.readErr = message.ErrUnavailable
+	wantCheck(t, tokens, "k", "a.b."+strings.Repeat("c", auth.MaxTokenBytes), auth.ErrNoKey)
+}
+
+func TestTokenThatIsRevokedDuringItsRenewalEnds(t *testing.T) {
+	t.Parallel()
+	tokens, s, c := newTokens(t)
+	conn := connect(t, tokens, c, register(t, tokens, "k", "a", time.Hour))
+	c.advance(30 * time.Minute)
+	s.afterRead = func() { revoke(t, tokens, "k") }
+	if _, err := tokens.Extend(t.Context(), "k", conn.credential, 0); !errors.Is(err, message.ErrToken) {
+		t.Errorf("Extend = %v, want ErrToken", err)
 	}
 }

@@ -70,6 +70,7 @@ func TestKeysAreClassifiedByTheirNamespaceAndMarkers(t *testing.T) {
 	expect(t, "similar to cut off", a.IsCutOff("m") || a.IsCutOff("we"), "false")
 	expect(t, "open history", those(a.HasOpenHistory), "[k k#ann me inbox:k inbox:likes inbox:new#ann inbox:new#a,b me-inbox:#ann publish:k]")
 	expect(t, "registered tokens", []bool{a.AcceptsRegistered("k"), a.AcceptsRegistered("me#ann"), a.AcceptsRegistered("publish:k")}, "[false true true]")
+	expect(t, "only markers are set", newAccess(true, namespace.Namespace{Markers: namespace.MarkersUsers}).IsDefault("k"), "false")
 	expect(t, "kept prefixes", a.KeptPrefixes(), "[dm:]")
 	expect(t, "no warning", auth.KeptKeysWarning(nil), "")
 

@@ -283,3 +283,24 @@ func TestWaitingPushesIncludeTheKeysThatNameOnlyTheUser(t *testing.T) {
 		f.expect("the endings for an app's user", f.WaitingPushes("app:7", time.Time{}).Endings, "[#app:7 app:to-7]")
 	})
 }
+
+// unreadable is a store whose keys and items cannot be read.
+type unreadable struct {
+	Keys
+	store.Items
+}
+
+func (unreadable) Infos(context.Context, []string) ([]message.KeyInfo, error) { return nil, io.EOF }
+
+func (unreadable) GetItems(context.Context, string, []string) ([]*store.Item, error) {
+	return nil, io.EOF
+}
+
+func TestNothingIsDecidedWithoutTheStore(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		broken := unreadable{f.hub, f.store}
+		f.cfg.Keys, f.cfg.Items = broken, broken
+		_, err := f.IsPending(f.ctx, "ann")
+		f.expect("the errors", []error{err, f.conclude(f.ctx, &job{user: "ann"}), f.deleteMessages(f.ctx, &job{}, inbox)}, "[EOF EOF EOF]")
+	})
+}

@@ -175,6 +175,13 @@ func (b brokenItems) ListItems(context.Context, string, string, string, int) ([]
 	return nil, b.err
 }
 
+func (b brokenItems) GetItems(ctx context.Context, set string, names []string) ([]*store.Item, error) {
+	if set == returnedSet {
+		return nil, b.err
+	}
+	return b.Items.GetItems(ctx, set, names)
+}
+
 func TestStartWaitsOnlyForTemporaryFailures(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fixture) {
 		for cause, want := range map[error]string{io.EOF: "0s", message.ErrUnknown: "3s", context.DeadlineExceeded: "3s"} {
@@ -235,6 +242,10 @@ func TestBanOfVersion030EndsWhenItsUserIsSeen(t *testing.T) {
 		expect(t, "banned", must(s.Banned(ctx, all)), "[unseen closed was-online current]")
 		f.now = f.now.Add(day)
 		expect(t, "after their end", must(s.Banned(ctx, all)), "[current]")
+
+		f.now, s.cfg.Store = f.now.Add(-day), brokenItems{f.Items, io.EOF}
+		_, err := s.Banned(ctx, all)
+		expect(t, "the returns cannot be read", errors.Is(err, io.EOF), "true")
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -101,9 +102,14 @@ func (g *Gateway) Connect(kind gateway.Kind) *Conn {
 // which it does unless the connection is closed.
 func (c *Conn) Start(f func(gateway.Session, *gateway.Step)) bool {
 	c.t.Helper()
-	done := make(chan struct{})
+	done, hasRun := make(chan struct{}), new(atomic.Bool)
+	step := func(s gateway.Session, do *gateway.Step) {
+		f(s, do)
+		hasRun.Store(true)
+		close(done)
+	}
 	select {
-	case c.steps <- func(s gateway.Session, do *gateway.Step) { f(s, do); close(done) }:
+	case c.steps <- step:
 	case <-c.closed:
 		return false
 	}
@@ -111,12 +117,11 @@ func (c *Conn) Start(f func(gateway.Session, *gateway.Step)) bool {
 	_, _ = c.socket.Write([]byte{0}) // After a failure, c.closed is closed.
 	select {
 	case <-done:
-		return true
 	case <-c.closed:
 	case <-time.After(patience):
 		c.t.Fatal("the gateway does not read the request")
 	}
-	return false
+	return hasRun.Load()
 }
 
 // Do is like Start, but also waits for the work and the subscriptions that f has started.

@@ -213,6 +213,10 @@ func (f format) delay() time.Duration {
 
 // Gap closes the connection, because the protocol can report a gap only in the answer to a
 // subscription. The client reconnects, subscribes again, and learns of the gap from that answer.
+//
+// That answer covers only the first page after the client's position. The connection usually closes
+// before a pong has moved the saved position of a device, so a device gets past a later gap only if
+// it sends its own position when it reconnects, as the SDKs do.
 func (*Protocol) Gap(_ gateway.Session, dst []byte, _ gateway.Gap) (notice []byte, keepOpen bool) {
 	return dst, false
 }
