@@ -261,12 +261,31 @@ func nameOf(err error) string {
 		error
 		name string
 	}{
-		{nil, "ok"}, {ErrDenied, "denied"}, {ErrInvalid, "invalid"}, {ErrInternal, "internal"}, {ErrExpired, "expired"},
-		{ErrNotAvailable, "unavailable"}, {ErrNamespace, "no namespace"}, {hooks.ErrFailed, "hook failed"}, {grant.ErrRemoved, "removed"},
-		{auth.ErrExpired, "token expired"}, {auth.ErrRevoked, "revoked"}, {auth.ErrNotListed, "not listed"}, {auth.ErrOtherKey, "other key"},
-		{auth.ErrOtherUser, "other user"}, {auth.ErrOtherClient, "other client"}, {auth.ErrKind, "wrong kind"}, {auth.ErrSignature, "forged"},
-		{auth.ErrResume, "no resume"}, {auth.ErrNoOwner, "no owner"}, {auth.ErrNotAllowed, "not allowed"}, {errNoNotices, "no notices"},
-		{errNoticesDenied, "notices denied"}, {message.ErrAnonymous, "anonymous"}, {message.ErrUnknownKey, "unknown key"}, {message.ErrToken, "needs token"},
+		{nil, "ok"},
+		{ErrDenied, "denied"},
+		{ErrInvalid, "invalid"},
+		{ErrInternal, "internal"},
+		{ErrExpired, "expired"},
+		{ErrNotAvailable, "unavailable"},
+		{ErrNamespace, "no namespace"},
+		{hooks.ErrFailed, "hook failed"},
+		{grant.ErrRemoved, "removed"},
+		{auth.ErrExpired, "token expired"},
+		{auth.ErrRevoked, "revoked"},
+		{auth.ErrNotListed, "not listed"},
+		{auth.ErrOtherKey, "other key"},
+		{auth.ErrOtherUser, "other user"},
+		{auth.ErrOtherClient, "other client"},
+		{auth.ErrKind, "wrong kind"},
+		{auth.ErrSignature, "forged"},
+		{auth.ErrResume, "no resume"},
+		{auth.ErrNoOwner, "no owner"},
+		{auth.ErrNotAllowed, "not allowed"},
+		{errNoNotices, "no notices"},
+		{errNoticesDenied, "notices denied"},
+		{message.ErrAnonymous, "anonymous"},
+		{message.ErrUnknownKey, "unknown key"},
+		{message.ErrToken, "needs token"},
 	} {
 		if errors.Is(err, known.error) {
 			return known.name

@@ -207,4 +207,5 @@ func (p *protocol) Bye(s gateway.Session, dst []byte, why gateway.Reason, _ time
 }
 
 func (*protocol) Gap(_ gateway.Session, dst []byte, _ gateway.Gap) ([]byte, bool) { return dst, true }
-func (p *protocol) Due(s gateway.Session, _ *gateway.Step)                        { p.conns[s.Number()].WasDue = true }
+
+func (p *protocol) Due(s gateway.Session, _ *gateway.Step) { p.conns[s.Number()].WasDue = true }
