@@ -73,7 +73,7 @@ export async function key({name, query, signal, show}) {
     h("div", {class: "split"},
       h("div", {class: "stack"},
         h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || [...connections, ...receipts.receipts ?? []].some(c => c.user) ? askForUser(name, user) : null, list,
-          h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
+          h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, was replaced, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
         scheduledPanel(why),
         groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
@@ -256,6 +256,12 @@ function groupTable(groups) {
     h("td", {class: "num"}, count(g.waiting)), h("td", {class: "num"}, count(g.pending)))))[0];
 }
 
+// describeEnd says why a subscription has ended. A live page reconnects each time that its token expires.
+function describeEnd(c) {
+  if (c.speaks === "live" && c.reason === "token_refused") return "Needed a new token";
+  return c.reason ? whyEnded(c.reason) : "ended";
+}
+
 function connectionTable(connections, missing) {
   if (!connections.length && missing.length) return empty("Not known", `${missing.join(", ")} did not respond. No client has connected to the other nodes.`);
   if (!connections.length) return empty("No client has connected", "Current and past connections of this key are listed here.");
@@ -263,6 +269,6 @@ function connectionTable(connections, missing) {
   return shortened(...table([...hasUsers ? [["User"]] : [], ["Address", hasUsers ? "w2" : null], ["Protocol", "w3"], ["Node", "w2"], ["Connected"], ["Duration", "num w3"], ["State"]], connections.map(c => {
     const began = Date.parse(c.connected), ended = c.ended ? Date.parse(c.ended) : null;
     return h("tr", {}, hasUsers ? h("td", {class: "cut user"}, c.refused && !c.user ? h("span", {class: "muted"}, "not known") : userLink(c.user)) : null, h("td", {class: hasUsers ? "nowrap w2" : "nowrap"}, c.address), h("td", {class: "w3"}, speaks(c.speaks)), h("td", {class: "w2"}, c.node), h("td", {class: "nowrap"}, when(began)), h("td", {class: "num w3"}, c.refused ? "" : duration((ended ?? now()) - began)),
-      h("td", {class: "wrap"}, c.refused ? h("span", {class: "warn"}, `refused${c.refused > 1 ? ` ${count(c.refused)} times` : ""}: ${whyEnded(c.reason)}`) : ended === null ? h("span", {class: "state"}, "connected") : c.reason ? whyEnded(c.reason) : "ended"));
+      h("td", {class: "wrap"}, c.refused ? h("span", {class: "warn"}, `refused${c.refused > 1 ? ` ${count(c.refused)} times` : ""}: ${whyEnded(c.reason)}`) : ended === null ? h("span", {class: "state"}, "connected") : describeEnd(c)));
   })));
 }
