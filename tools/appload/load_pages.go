@@ -12,6 +12,8 @@ import (
 	"time"
 )
 
+const viewsPerRound, broadcastsPerRound = 300, 4
+
 // A pageComparison compares servers whose clients are tabs.
 type pageComparison struct {
 	*comparison
@@ -79,11 +81,11 @@ func (c *pageComparison) elementOperations() []operation {
 	return []operation{
 		{
 			name: "page view", label: "Page view (µs)",
-			n: min(c.tabs, 300), perTurn: 50, do: c.oneAtATime(viewPage), prepare: c.pushElsewhere,
+			n: min(c.tabs, viewsPerRound), perTurn: 50, do: c.oneAtATime(viewPage), prepare: c.pushElsewhere,
 		},
 		{
 			name: "view after a change", label: "Page view soon after a push to one of its keys (µs)",
-			n: min(c.tabs, 300), perTurn: 50, do: c.oneAtATime(viewPage),
+			n: min(c.tabs, viewsPerRound), perTurn: 50, do: c.oneAtATime(viewPage),
 			prepare: func(s *subject) {
 				c.broadcastText(s, "")
 				c.awaitEndOfTurn(s)
@@ -91,7 +93,7 @@ func (c *pageComparison) elementOperations() []operation {
 		},
 		{
 			name: "broadcast of a signal", label: "Broadcast of a few bytes, for each page (µs)",
-			n: c.tabs, perTurn: c.tabs, do: func(s *subject, _, _ int) { c.broadcastText(s, "") },
+			n: broadcastsPerRound * c.tabs, perTurn: c.tabs, do: func(s *subject, _, _ int) { c.broadcastText(s, "") },
 		},
 	}
 }
@@ -100,11 +102,11 @@ func (c *pageComparison) eventSourceOperations() []operation {
 	return []operation{
 		{
 			name: "broadcast of HTML", label: "Broadcast of 2 kB of HTML, for each EventSource (µs)",
-			n: c.tabs, perTurn: c.tabs, do: func(s *subject, _, _ int) { c.broadcastText(s, commentHTML()) },
+			n: broadcastsPerRound * c.tabs, perTurn: c.tabs, do: func(s *subject, _, _ int) { c.broadcastText(s, commentHTML()) },
 		},
 		{
 			name: "reconnect", label: "Reconnect of an EventSource (µs)",
-			n: min(c.tabs, 300), perTurn: 50, do: c.oneAtATime(reconnectEventSource),
+			n: min(c.tabs, viewsPerRound), perTurn: 50, do: c.oneAtATime(reconnectEventSource),
 		},
 	}
 }

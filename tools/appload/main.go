@@ -13,6 +13,9 @@
 // A page is a simulated browser tab, and the tap is a proxy that counts and delays the store's
 // traffic. The pages only imitate the JavaScript package, because thousands of real clients would
 // leave the node too little CPU time. A test compares the pages' requests with the package's.
+//
+// The loads "pages" and "pages-h2" imitate the element <gopush-live> and an EventSource instead.
+// Their clients have the type tab, and load_pages.go has their steps.
 package main
 
 import (

@@ -70,11 +70,11 @@ func medianAndRange(values []float64) string {
 	return fmt.Sprintf("%.1f (%.1f to %.1f)", generated.Median(values), slices.Min(values), slices.Max(values))
 }
 
-// writeTables writes the medians into the manual, and their ranges and conditions into the full
-// results. The current directory must be the root of the repository.
+// writeTables writes the medians into the manual, and their ranges into the full results. The
+// current directory must be the root of the repository.
 func (c *comparison) writeTables() error {
 	return errors.Join(
-		generated.Update(generated.SummaryPage, map[string]string{c.table: c.formatTable(false)}),
+		generated.Update(generated.SummaryPage, map[string]string{c.table: c.formatTable(false) + describeConditions(c.version)}),
 		generated.Update(generated.ResultsPage, map[string]string{c.table: c.formatTable(true) + describeConditions(c.version)}),
 	)
 }
