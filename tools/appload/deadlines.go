@@ -47,7 +47,7 @@ func (r *rig) measureWithDeadlines(name string, n int, push func()) {
 		sleep(r.ctx, pause)
 		before.skip(pauseBegan, r.sample())
 	}
-	defer r.startProfile(r.cluster[0], name + " deadlines")()
+	defer r.startProfile(r.cluster[0], name+" deadlines")()
 	sleep(r.ctx, time.Until(lastDeadline))
 	// Reading the metrics costs CPU time too, so it must be rare.
 	r.await("the deadlines to be handled", func() bool {
