@@ -182,7 +182,7 @@ groups:
           summary: 'A certificate of {{ $labels.instance }} ({{ $labels.of }}) expires in {{ $value | humanizeDuration }}'
           description: >-
             Replace the certificate files. The node loads the new files without a reload. With acme, see the problem acme_fails.
-          manual: docs/operate/security.md#rotate-api-keys-and-other-secrets
+          manual: docs/operate/https.md#certificates
 
       - alert: GopushCertificateFlawed
         expr: gopush_certificate_flawed == 1
@@ -212,7 +212,7 @@ groups:
           summary: 'The log of {{ $labels.instance }} has lost lines'
           description: >-
             Repair the program or the disk that takes the node's standard error, or raise log_level.
-          manual: docs/operate/capacity.md#monitor-a-node
+          manual: docs/operate/capacity.md#the-log
 
       - alert: GopushTokenKeysFail
         expr: gopush_jwt_keys_failing == 1
@@ -242,7 +242,7 @@ groups:
           summary: 'A client has used up its share of the store of {{ $labels.instance }}'
           description: >-
             "gopush top" names the client. If the client misbehaves, ban its user and delete its data. Otherwise enlarge the store, or raise client_store_bytes if that is set or the store is PostgreSQL.
-          manual: docs/operate/limits.md#space-in-the-store
+          manual: docs/operate/limits.md#the-share-of-one-user
 
       - alert: GopushWebpushFails
         expr: gopush_webpush_failing == 1
@@ -426,7 +426,7 @@ groups:
           summary: 'The store of {{ $labels.instance }} may have lost messages, tokens and other data'
           description: >-
             Redis was emptied, or PostgreSQL had a failover or a restore. Register the lost tokens again, and repeat recent revocations. If the loss was not intended, check the persistence and the replication of the store. The warning ends after an hour.
-          manual: docs/operate/cluster.md#when-something-fails
+          manual: docs/operate/failures.md#after-a-loss-in-redis-or-postgresql
 
       - alert: GopushRedisEvicts
         expr: gopush_redis_may_evict == 1
