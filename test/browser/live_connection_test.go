@@ -36,6 +36,12 @@ func TestLivePageRecoversFromEachOutage(t *testing.T) {
 		p.evaluate(`probe.skip(180_000)`)
 		p.awaitLive(`$("p").textContent === "deploy" && !$("[stale]")`)
 
+		s.set(func(b *liveBackend) { b.status, b.header = 404, http.Header{"Content-Type": {"text/plain"}} })
+		s.signal()
+		p.awaitStale("backend", "status 404")
+		s.set(func(b *liveBackend) { b.status, b.header = 0, nil })
+		p.awaitLive(`!$("[stale]")`)
+
 		s.replace("deploy", "no signal")
 		p.evaluate(`probe.fire("renewal")`)
 		p.awaitLiveText("p", "no signal")

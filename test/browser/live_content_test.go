@@ -15,7 +15,7 @@ import (
 func TestLiveMorphs(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		p := b.browse(t, startLiveSite(t, liveBackend{}).url)
-		p.evaluate(`import("/source/fields.js").then((fields) => addEventListener("beforeinput", fields.noteEditorText))`)
+		p.evaluate(`import("/source/fields.js").then((fields) => fields.watchFields())`)
 		if failures := p.evaluate(`import("/test/morphs.js").then(({ failures }) => failures.join("\n\n"))`); failures != "" {
 			t.Error(failures)
 		}
@@ -150,6 +150,44 @@ func TestLivePageSurvivesNavigation(t *testing.T) {
 			s.awaitStreams(p, 1)
 		}
 		p.expectValue(`String(probe.warnings)`, "")
+	})
+}
+
+// The browser's cache cannot say what the backend has sent, and the data changes during the load.
+func TestLiveWidgetsSurviveWithoutTheCache(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		const script = `<script>$("#chart").innerHTML = "<svg><text>1</text></svg>"; $("#menu").hidden = true</script>`
+		s := startLiveSite(t, liveBackend{
+			header: http.Header{"Cache-Control": {"no-store"}},
+			body:   region("", `<div><p>first</p><div id="chart"></div><i id="menu"></i><ul><li>kept</li><li>gone</li></ul></div>`) + script,
+		})
+		s.mux.HandleFunc("/{$}", func(w http.ResponseWriter, r *http.Request) {
+			before := s.current()
+			s.replace("<li>gone</li>", "")
+			s.replace("first", "second")
+			s.servePage(w, r, before)
+		})
+		p := s.open(b)
+		p.awaitLiveText("p, svg, li", "second|1|kept")
+		p.expectValue(`$("#menu").hidden`, "true")
+	})
+}
+
+func TestLiveFormStaysLockedAfterAnErrorWithStatus200(t *testing.T) {
+	libraries := liveLibraries()
+	delete(libraries, "plain")
+	delete(libraries, "Turbo")
+	forEachCase(t, libraries, func(t *testing.T, b *browser, library string) {
+		const form = `<form hx-post="/save" hx-target="#error"><div id="error"></div><input type="hidden" name="version" value="first"><input name="text"><button>Save</button></form>`
+		s := startLiveSite(t, liveBackend{head: library, body: region("", firstState+form)})
+		s.mux.HandleFunc("/save", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<b>Too long</b>") })
+		p := s.open(b)
+		p.fill("[name=text]", "draft")
+		p.click("Save")
+		p.awaitText("b", "Too long")
+		s.change("first", "second")
+		p.awaitLiveText("p, b", "second|Too long")
+		p.expectValue(`$("[name=version]").value`, "first")
 	})
 }
 

@@ -1,6 +1,7 @@
 // This file has all that the element knows about Turbo 8 and htmx 2 and 4.
 
 import {
+  contains,
   emit,
   findAll,
   idOf,
@@ -10,7 +11,7 @@ import {
   parseDocument,
   removeParserDifferences,
 } from "./dom.js";
-import { beginSaving, textField } from "./fields.js";
+import { beginSaving, formOf, hasUnsentChanges, textField } from "./fields.js";
 
 /** @import { Activity } from "./activity.js" */
 
@@ -24,6 +25,9 @@ export class Libraries {
 
   #activity;
   #onInserted;
+  #hasInserted = false;
+  /** @type {Element | null} the form whose response htmx is inserting */
+  #sendingForm = null;
   #observer = new MutationObserver((records) => this.#report(records));
   /** @type {Element[]} the inserted elements whose attributes htmx has not settled yet */
   #unsettled = [];
@@ -197,17 +201,21 @@ export class Libraries {
     // A text field that posts itself is a search, whose results the page's URL does not render.
     if (!isWrite(method) || matches(sender, textField)) return;
     this.isInserting = true;
+    this.#sendingForm = formOf(sender);
     if (isSuccess(status)) this.#beginInserting();
   }
 
   /**
    * @param {object} request
    * @param {number} status
-   * @param {() => void} save
+   * @param {(mayBeRefused: boolean) => void} save
    */
   #endRequest(request, status, save) {
-    if (isSuccess(status)) save();
     this.#endInserting();
+    // Apps with htmx usually send their error messages with the status 200.
+    if (isSuccess(status)) save(this.#hasInserted);
+    this.#hasInserted = false;
+    this.#sendingForm = null;
     this.#activity.requests.release(request, 100);
   }
 
@@ -227,7 +235,13 @@ export class Libraries {
   #report(records) {
     const added = records.flatMap((record) => [...record.addedNodes]).filter(isElement);
     this.#unsettled.push(...added.flatMap((element) => findAll(element, "[id]")));
-    if (records.length > 0) this.#onInserted(records);
+    if (records.length === 0) return;
+
+    // A message inside a form that still has the user's text stays, because it may be an error.
+    const form = this.#sendingForm;
+    const mayBeRefused = form?.isConnected && hasUnsentChanges(form);
+    this.#hasInserted = true;
+    this.#onInserted(records.filter(({ target }) => !mayBeRefused || !contains(form, target)));
   }
 }
 

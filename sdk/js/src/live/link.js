@@ -124,7 +124,8 @@ export class Link {
     }
     if (kind === "unknown route" && !this.#isOldNode) {
       this.#isOldNode = true;
-      return 0;
+      // Without HTTP/2, more streams would leave the site no connection for its other requests.
+      if (this.#plan().length <= 4) return 0;
     }
 
     for (const subscription of this.#subscriptions) {

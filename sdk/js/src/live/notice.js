@@ -3,7 +3,7 @@ import { emit, idOf } from "./dom.js";
 /** @import { StaleReason } from "./types.js" */
 
 /** @type {StaleReason[]} */
-const reasonsByPriority = ["stopped", "refused", "backend", "offline", "editing"];
+const reasonsByPriority = ["stopped", "refused", "backend", "offline", "partial", "editing"];
 
 /** A failure that ends within this time, such as a quick restart, shows no notice. */
 const graceTime = 5000;

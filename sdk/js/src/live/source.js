@@ -1,5 +1,5 @@
 import { navigationTiming } from "./activity.js";
-import { isWebKit, parseDocument, withoutFragment } from "./dom.js";
+import { decodeHTML, parseDocument, withoutFragment } from "./dom.js";
 import { haveAssetsChanged } from "./libraries.js";
 import { readRetryAfter, Schedule } from "./schedule.js";
 
@@ -16,6 +16,7 @@ export class Source {
 
   #src;
   #activity;
+  #errors = 0;
   #title = document.title;
 
   /**
@@ -72,11 +73,12 @@ export class Source {
       const html = decodeHTML(response, await response.arrayBuffer());
       const duration = performance.now() - requestedAt;
 
-      await Promise.all(regions.map((region) => region.prepare()));
+      await Promise.all(regions.map((region) => region.prepared));
       await this.#activity.pointer.opened();
       if (isAbandoned()) return {};
-      if (!response.ok) return handleStatus(regions, url, response);
+      if (!response.ok) return handleStatus(regions, url, response, ++this.#errors);
 
+      this.#errors = 0;
       this.#apply(regions, parseDocument(html), requestedAt);
       return { duration };
     } catch (error) {
@@ -113,14 +115,18 @@ export class Source {
  * @param {Region[]} regions
  * @param {string} url
  * @param {Response} response
+ * @param {number} errors - how many responses in a row were errors
  */
-function handleStatus(regions, url, response) {
+function handleStatus(regions, url, response, errors) {
   if (response.type === "opaqueredirect") {
     return stopAll(regions, `${url} responds with a redirect. The user may have signed out.`);
   }
   const { status } = response;
   const cause = `${url} responds with the status ${status}.`;
-  const isTemporary = status >= 500 || status === 408 || status === 429;
+  // While a deploy replaces the app, proxies such as Traefik respond with a plain 404.
+  const isPlain = response.headers.get("Content-Type")?.startsWith("text/plain");
+  const mayBeDeploy = status === 404 && isPlain && errors < 8;
+  const isTemporary = mayBeDeploy || status >= 500 || status === 408 || status === 429;
   return isTemporary ? failAll(regions, cause, readRetryAfter(response)) : stopAll(regions, cause);
 }
 
@@ -134,29 +140,4 @@ function stopAll(regions, cause) {
 function failAll(regions, cause, retryAfter) {
   for (const region of regions) region.onBackendFailure(cause);
   return { retryAfter };
-}
-
-/**
- * Unlike Response.text, this respects encodings other than UTF-8.
- * @param {Response} response
- * @param {ArrayBuffer} body
- */
-function decodeHTML(response, body) {
-  const charset = /charset="?([\w-]+)/i.exec(response.headers.get("Content-Type") ?? "")?.[1];
-  return new TextDecoder(charset ?? document.characterSet).decode(body);
-}
-
-/** Returns the HTML of this document as the backend sent it, if the browser's cache has it. */
-export async function readOriginalDocument() {
-  const timing = navigationTiming();
-  // WebKit and service workers may ask the backend instead, which would count as a page view.
-  if (!timing || timing.workerStart > 0 || isWebKit()) return undefined;
-  try {
-    const response = await fetch(timing.name, { cache: "only-if-cached", mode: "same-origin" });
-    const body = await response.arrayBuffer();
-    const isSameResponse = response.ok && body.byteLength === timing.decodedBodySize;
-    return isSameResponse ? parseDocument(decodeHTML(response, body)) : undefined;
-  } catch {
-    return undefined;
-  }
 }

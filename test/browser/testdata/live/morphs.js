@@ -8,7 +8,7 @@ const $ = (selector) => root.querySelector(selector);
 const all = (selector) => [...root.querySelectorAll(selector)];
 const parse = (html) => parseDocument(`<main>${html}</main>`).querySelector("main");
 const render = (html) => content.show(parse(html));
-const isNoticed = () => content.postponed.some(({ isVisible }) => isVisible);
+const isNoticed = () => content.postponed.some(({ reason }) => reason);
 const list = (items, row) => [...items].map(row).join("\n");
 
 function start(html) {
@@ -178,6 +178,76 @@ const cases = {
     start(page(1));
     render(page(2));
     expect([window.hasRun, $("template").innerHTML, $("use").href.baseVal, $("img")], ",2,#2,");
+  },
+  "formset"() {
+    const form = (items) => `<form>${list(items, (x, i) => `<p>${x}<input type="hidden" name="f-${i}-id" value="${x}"><input name="f-${i}-note" id="note-${i}"></p>`)}</form>`;
+    start(form("ab"));
+    const field = type($("#note-0"));
+    render(form("zab"));
+    expect([field.parentNode.textContent, field.previousSibling.value, isNoticed()], "a,a,true");
+  },
+  "random ID around a field"() {
+    const form = (n) => `<form action="/c"><div id="field-${n}"><textarea name="body"></textarea></div></form>`;
+    start(form(1));
+    type($("textarea"));
+    render(form(2));
+    expect(new FormData($("form")).getAll("body"), "draft");
+  },
+  "Alpine"() {
+    const page = (n) => `<div x-data="${n}"><template>${n}</template><textarea></textarea><input hidden></div>`;
+    start(page(1));
+    const template = $("template");
+    $("input").value = "by a script";
+    type($("textarea"));
+    render(page(2));
+    expect([$("div").getAttribute("x-data"), template.isConnected, template.innerHTML], "1,true,2");
+    $("textarea").value = "";
+    render("");
+    expect(root.innerHTML, "");
+  },
+  "value that the backend has tidied"() {
+    start(`<input value="5">`);
+    type($("input"), "15").blur();
+    render(`<input value="15.00">`);
+    render(`<input value="99.00">`);
+    expect($("input").value, "99.00");
+  },
+  "dialog of a library"() {
+    start(`<div id="row-1"><p>Sure?</p></div>`);
+    $("p").setAttribute("aria-modal", "true");
+    render("");
+    expect([root.textContent, isNoticed()], "Sure?,true");
+  },
+  "media"() {
+    start(`<audio preload="none"><source src="/a?1"></audio>`);
+    let loads = 0;
+    Object.defineProperties($("audio"), { currentTime: { value: 1 }, load: { value: () => loads++ } });
+    render(`<audio preload="none"><source src="/a?2"></audio>`);
+    expect(loads, 0);
+    render(`<audio preload="none"><source src="/b?3"></audio>`);
+    expect(loads, 1);
+  },
+  "rows that a script has loaded"() {
+    const numbers = (items) => [...items].map((n) => `<li id="r${n}">${n}</li>`).join("");
+    for (const loaded of ["654321", "321", "5"]) {
+      start(numbers("654"));
+      root.innerHTML = numbers(loaded);
+      render(numbers("765"));
+      expect([root.textContent, content.postponed[0].reason], [loaded, "partial"]);
+      content.show(parse(numbers("31")), true);
+      expect([root.textContent, isNoticed()], "31,false");
+    }
+    root.insertAdjacentHTML("beforeend", numbers("3"));
+    render(numbers("31"));
+    expect(root.textContent, "31");
+  },
+  "rich-text editor, and CSRF tokens"() {
+    const page = (n) => `<form><input type="hidden" name="body" id="in${n}"><p title="in${n}"></p></form><div><input type="hidden" name="_token" value="${n}"></div>`;
+    start(page(1));
+    $("p").contentEditable = true;
+    content.useOriginal(parse(page(1) + " "));
+    render(page(2));
+    expect([$("p").title, $("input").id, $("[name=_token]").value, isNoticed()], "in1,in1,2,false");
   },
   "random trees"() {
     let seed = 1;
