@@ -18,7 +18,7 @@ const (
 	// recordReading records the highest number on the badge, and counts refreshes. The promise "gate"
 	// holds back their responses. The page's clock is wrong by an hour, and "skew" can advance it.
 	recordReading = `<script>
-		highest = 0; requests = 0; refreshes = 0; gate = null; skew = -3600e3;
+		highest = 0; requests = 0; refreshes = 0; gate = null; skew = Number(sessionStorage.skew ?? -3600e3);
 		{
 			const {now} = Date, {fetch} = window, {attachShadow} = Element.prototype;
 			Date.now = () => now() + skew;
@@ -110,11 +110,18 @@ func TestAutoReadKnowsThisPage(t *testing.T) {
 		// among those that the list has loaded.
 		newer := slices.Repeat([]string{"/newer"}, 20)
 		s.notifyAbout(newer...)
+		p.evaluate("sessionStorage.skew = skew += 61e3")
 		p.call("browsingContext.reload", jsonObject{"wait": "complete"}, nil)
 		p.awaitInElement(".gopush-badge", "27")
 		p.press("a")
 		s.awaitUnread(append(others, newer...)...)
 		p.awaitInElement(".gopush-badge", "26")
+
+		// That input still counts when the page loads again, as it does after a form.
+		s.notifyAbout("/post?id=7&tab=a")
+		p.awaitInElement(".gopush-badge", "27")
+		p.call("browsingContext.reload", jsonObject{"wait": "complete"}, nil)
+		s.awaitUnread(append(others, newer...)...)
 		p.expectNoErrors()
 	})
 }
@@ -183,7 +190,11 @@ func TestAutoReadNeedsItsUser(t *testing.T) {
 		s := startSDKSite(t)
 		p := s.openLiveBoard(b)
 
-		p.evaluate(`skew += 61e3; document.body.click()`)
+		// The clock must not jump before the bell has noted when the page was opened.
+		s.notifyAbout("/#attended")
+		s.awaitUnread()
+
+		p.evaluate(`skew += 61e3; refreshes = 0; document.body.click()`)
 		s.notifyAbout("/#unattended")
 		p.awaitInElement(".gopush-badge", "1")
 		s.push("news:1", "changed")

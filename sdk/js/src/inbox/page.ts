@@ -6,6 +6,9 @@ import { toAddress } from "./address.js";
 /** For this time after an input, the user counts as present. */
 const attentionTime = 60_000;
 
+/** This item of the session storage passes the time of the last input to the next document. */
+const activityItem = "gopush active at";
+
 /** A change of the address within this time after a click counts as the result of that click. */
 const navigationTime = 10_000;
 
@@ -74,9 +77,14 @@ export class Page {
     const isThisPage = (url = "") => url.startsWith("http") && toAddress(url) === this.#address;
     if (isThisPage(load?.name)) this.#openedAt = load?.type === "back_forward" ? 0 : toDate(0);
 
-    // A page can reload itself on an unattended desk.
+    // A page can reload itself on an unattended desk, but a form can also lead back to its page.
+    // Only the input in the previous document distinguishes these cases.
     const isReload = load?.type === "reload" || isThisPage(document.referrer);
     if (!isReload) this.#activeAt = toDate(0);
+    withStorage((storage) => (this.#activeAt ||= Number(storage.getItem(activityItem))));
+    listen("pagehide", () => {
+      withStorage((storage) => storage.setItem(activityItem, String(this.#activeAt)));
+    });
   }
 
   #watchUser(): void {
@@ -90,7 +98,8 @@ export class Page {
       "visibilitychange",
     ]) {
       listen(type, ({ isTrusted }) => {
-        if (isTrusted) this.#activeAt = Date.now();
+        // A page also becomes hidden when it reloads itself.
+        if (isTrusted && !document.hidden) this.#activeAt = Date.now();
       });
     }
     listen("click", () => {
@@ -137,4 +146,12 @@ export class Page {
 
 function listen<E extends Event>(type: string, listener: (event: E) => void): void {
   window.addEventListener(type, listener as EventListener, { capture: true, passive: true });
+}
+
+function withStorage(use: (storage: Storage) => void): void {
+  try {
+    use(sessionStorage);
+  } catch {
+    // The storage is denied or full, so a reloaded page waits for the user's next input.
+  }
 }
