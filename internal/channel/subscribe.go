@@ -64,6 +64,9 @@ func (h *Hub) prepareListener(b *bucket, c *Channel) {
 		if c.state&(hasEmitted|loaded) == 0 && c.listeners() == 0 {
 			c.highWater = min(c.highWater, h.RecentID())
 		}
+	// The bucket's last ID includes the IDs of an append with an unknown outcome. Its messages must
+	// not count as emitted, or an unstored message could overtake them.
+	case c.state&outcomeUnknown != 0:
 	case c.state&hasEmitted == 0 && c.isUnused():
 		c.highWater = max(c.highWater, b.lastID, h.clock.overlapEnd.Load())
 	}
