@@ -26,6 +26,7 @@ import (
 //
 // An outdated or shortened last journal cannot be noticed, because a power failure leaves the same.
 // Nor can damage to its last two records, or to the length of a record, which hides all later ones.
+// A search for those later records would be unsafe, because a payload can imitate a record.
 //
 // Each check relies on a write that is made only after the checked file is durable. No power
 // failure can therefore make a check fail, which TestPowerLosses verifies.

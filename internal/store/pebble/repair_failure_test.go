@@ -181,3 +181,27 @@ func TestPowerFailureAtEachStepOfAMarker(t *testing.T) {
 		}
 	}
 }
+
+// After a failed repair, an operator may move the old files back and leave their empty directory.
+func TestFilesThatWereMovedBackAreKept(t *testing.T) {
+	t.Parallel()
+	r := newRecorder(t)
+	r.work(1)
+	m := r.snapshot()
+	for _, dir := range []string{"repair-moving", "repair-reading"} {
+		for _, repairsAgain := range []bool{false, true} {
+			t.Run(fmt.Sprintf("%s,repair=%v", dir, repairsAgain), func(t *testing.T) {
+				disk := m.newDisk(t)
+				if err := disk.MkdirAll("data/"+dir, 0o700); err != nil {
+					t.Fatal(err)
+				}
+				if repairsAgain {
+					if _, err := pebble.Repair(t.Context(), smallConfig(disk)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				m.expectNoWorse(t, disk, true, "the directory is empty")
+			})
+		}
+	}
+}

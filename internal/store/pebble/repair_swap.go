@@ -61,7 +61,7 @@ func undoRepair(cfg *Config) error {
 func undoSwap(cfg *Config) error {
 	moving := cfg.path(movingDir)
 	if exists(cfg, repairingDir) {
-		if err := removeStoreFiles(cfg.FS, cfg.Dir); err != nil {
+		if err := removeNewFiles(cfg); err != nil {
 			return err
 		}
 		if err := renameDurably(cfg.FS, cfg.path(repairingDir), moving); err != nil {
@@ -79,6 +79,16 @@ func undoSwap(cfg *Config) error {
 		return err
 	}
 	return syncDir(cfg.FS, cfg.Dir)
+}
+
+// removeNewFiles makes room for the old files in repairingDir. If there are none, an operator has
+// moved them back, so the store's directory has the only copy of the data.
+func removeNewFiles(cfg *Config) error {
+	old, err := listStoreFiles(cfg.FS, cfg.path(repairingDir))
+	if err != nil || len(old) == 0 {
+		return err
+	}
+	return removeStoreFiles(cfg.FS, cfg.Dir)
 }
 
 // renameDurably renames an entry within its directory. Without the sync, a power failure could keep
