@@ -34,6 +34,16 @@ groups:
             Backends get the status 503. /readyz shows the cause: the disk is full or fails, or Redis cannot be reached, is full or lacks replicas. Fix the cause. The node then recovers without a restart.
           manual: docs/operate/troubleshooting.md#readyz-reports-a-problem
 
+      - alert: GopushStoreDamaged
+        expr: gopush_store_damaged == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: 'A file of the store of {{ $labels.instance }} is damaged'
+          description: >-
+            Some data cannot be read, and pushes may fail later. Check the disk. Then stop the node, and restore a backup, or keep the remaining data with: gopush repair --data DIR
+          manual: docs/operate/backup.md#repair-a-data-directory
+
       # A draining node is deliberately not ready. A node that cannot store messages has its own alert.
       - alert: GopushNotReady
         expr: gopush_ready == 0 unless (gopush_draining == 1 or gopush_store_healthy == 0)

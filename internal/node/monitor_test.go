@@ -15,6 +15,7 @@ import (
 func TestHealthChecksReadMetricsOfAlerts(t *testing.T) {
 	t.Parallel()
 	read := map[string]bool{"gopush_time_seconds": true, "gopush_resume_gaps_total": true}
+	read["gopush_store_damaged"] = true // Its problem comes directly from the store; see damageProblems.
 	for _, n := range openNodesOfAllKinds(t) {
 		watched := n.monitor.Metrics(t.Context())
 		for series, value := range gatherValues(t, n.metrics) {

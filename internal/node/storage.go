@@ -133,6 +133,10 @@ func (s *storage) register(reg prometheus.Registerer) {
 	if owner, ok := s.store.(metricsOwner); ok {
 		owner.RegisterMetrics(reg)
 	}
+	if finder, ok := s.store.(damageFinder); ok {
+		registerFlag(reg, "gopush_store_damaged",
+			"1 if the embedded store has found a damaged file since it was opened, otherwise 0.", func() bool { return finder.Damage() != nil })
+	}
 	if s.losses != nil {
 		registerFlag(reg, "gopush_store_lost_data",
 			"1 for an hour after this node has learned that Redis or PostgreSQL may have lost data, otherwise 0.", s.losses.hasRecentLoss)

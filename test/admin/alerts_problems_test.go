@@ -12,13 +12,14 @@ import (
 	"gopush/internal/admin/health"
 )
 
-// undetectableAlerts returns the alerts whose conditions a node cannot detect by itself, each with
-// the reason.
+// undetectableAlerts returns the alerts whose conditions a node does not detect in its metrics, each
+// with the reason.
 func undetectableAlerts() map[string]string {
 	return map[string]string{
 		"GopushDown":           "other nodes find it: TestStatusOfACluster",
 		"GopushMessagesMissed": "it compares all nodes with yesterday",
 		"GopushClockWrong":     "other nodes find it: TestWrongClocks in internal/admin",
+		"GopushStoreDamaged":   "the store reports it: TestStatusReportsADamagedTable in test/node",
 	}
 }
 
@@ -57,6 +58,7 @@ func TestProblemsAgreeWithAlerts(t *testing.T) {
 	}
 	byName["GopushDown"].expectSameAs(t, health.Down(time.Now()))
 	byName["GopushClockWrong"].expectSameAs(t, health.ClockWrong(time.Now(), time.Minute))
+	byName["GopushStoreDamaged"].expectSameAs(t, health.StoreDamaged(time.Now(), "000001.sst", "gopush repair --data DIR"))
 }
 
 // expectSameAs checks that the problem has the same severity and advice as the alert.

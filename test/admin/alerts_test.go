@@ -78,6 +78,7 @@ func alertCases() []alertCase {
 		{"GopushRegistryUnreachable", "15m", "16m", seriesHistory{"gopush_cluster_registry_healthy": "1x10 0x10"}},
 		// In this case the node's clock is 2 seconds behind.
 		{"GopushClockWrong", "20m", "21m", seriesHistory{"gopush_time_seconds": "0+60x10 658+60x20"}},
+		{"GopushStoreDamaged", "11m", "12m", seriesHistory{"gopush_store_damaged": "0x10 1x10"}},
 		{"GopushStoreLostData", "11m", "12m", seriesHistory{"gopush_store_lost_data": "0x10 1x10"}},
 		{"GopushRedisEvicts", "20m", "21m", seriesHistory{"gopush_redis_may_evict": "0x10 1x20"}},
 		{"GopushPostgresShared", "20m", "21m", seriesHistory{"gopush_postgres_foreign_nodes": "0x10 1x20"}},

@@ -91,5 +91,8 @@ func TestStatusReportsADamagedTable(t *testing.T) {
 		t.Errorf("reading the damaged key gives %d %.200s, want advice to repair", got.Status, got.Body)
 	}
 	n.ExpectProblems("store_damaged")
+	if got := n.MetricValue("gopush_store_damaged"); got != 1 {
+		t.Errorf("gopush_store_damaged = %v, want 1", got)
+	}
 	n.ExpectDelivery("other")
 }
