@@ -93,6 +93,11 @@ func (h *Hub) HighestID() int64 {
 	if h.shared != nil {
 		return max(h.clock.highestAssigned(), h.clock.clusterUpperBound())
 	}
+	// The limit of an idle node falls behind the clock, and the next push raises it first. A page
+	// may resume from any time until then, which must not count as an ID from the future.
+	if now := h.clock.now(); h.clock.isLimitStale(now) {
+		return max(h.clock.highestAssigned(), message.IDAt(now))
+	}
 	return h.clock.highestAssigned()
 }
 

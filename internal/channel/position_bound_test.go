@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/message"
 	"gopush/internal/store/memory"
 )
 
@@ -25,5 +26,21 @@ func TestAssignedIDsDoNotExceedReportedBound(t *testing.T) {
 			t.Fatalf("push %d has ID %d, %v; the reported bound is %d", i, r.ID, r.Err, h.HighestID())
 		}
 		clock.advance(150 * time.Millisecond)
+	}
+}
+
+// A live page resumes from a time. If that time were above HighestID, it would get a gap notice.
+func TestPastTimeIsNoFutureIDOnAnIdleNode(t *testing.T) {
+	t.Parallel()
+	clock := newClock()
+	h, _ := openHub(t, memory.New(memory.Config{}), 1, clock.install)
+	clock.advance(time.Hour)
+
+	past := h.RecentID()
+	if highest := h.HighestID(); highest < past {
+		t.Errorf("HighestID is at %v, want at least %v", message.IDTime(highest), message.IDTime(past))
+	}
+	if r := publish(t, h, push("k", "x", 0))[0]; r.Err != nil || r.ID <= past {
+		t.Errorf("the next push has the ID %d, %v; want one above %d", r.ID, r.Err, past)
 	}
 }
