@@ -33,7 +33,7 @@ func (r *reader) infoBatch(ctx context.Context, keys []string) []store.Result[st
 	}
 	results := make([]store.Result[store.Info], len(keys))
 	for i, key := range keys {
-		results[i].Value, results[i].Err = r.store.Info(ctx, key)
+		results[i].Value, results[i].Err = r.localInfo(ctx, key)
 	}
 	return results
 }

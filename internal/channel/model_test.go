@@ -275,7 +275,7 @@ func TestHubAgreesWithModel(t *testing.T) {
 			"resume at the end": func(t *rapid.T) {
 				k := key()
 				id := rapid.SampledFrom(append([]int64{0, m.keys[k].newestReceived}, m.keys[k].stored...)).Draw(t, "mid")
-				if _, ok := m.hub.ResumeAtEnd(k, id); ok && id != m.keys[k].last() {
+				if _, ok := m.hub.ResumeAtEnd(k, id); ok && id < m.keys[k].last() {
 					t.Fatalf("ResumeAtEnd(%s, %d) has succeeded, but the last ID is %d", k, id, m.keys[k].last())
 				}
 			},

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
@@ -38,6 +39,32 @@ func TestResumeLeavesTheLastIDInTheChannel(t *testing.T) {
 	publish(t, h, push("k", "2", time.Hour))
 	if _, ok := h.ResumeAtEnd("k", last); ok {
 		t.Error("ResumeAtEnd has succeeded although another message was stored")
+	}
+}
+
+// forgetfulStore cannot vouch for the messages up to the ID "since".
+type forgetfulStore struct {
+	store.Store
+	since int64
+}
+
+func (s forgetfulStore) Info(context.Context, string) (store.Info, error) {
+	return store.Info{Since: s.since}, nil
+}
+
+func TestResumeFromATimeNeedsNoReadUnlessMessagesMayBeLost(t *testing.T) {
+	t.Parallel()
+	since := message.IDAt(time.Now().Add(time.Hour))
+	h, _ := openHub(t, forgetfulStore{memory.New(memory.Config{}), since}, 1, nil)
+	for _, id := range []int64{since - 1, since + 1} {
+		want, err := h.Resume(t.Context(), "k", id, true)
+		if err != nil || want.Gap != (id < since) {
+			t.Fatalf("Resume(since%+d) = %+v, %v", id-since, want, err)
+		}
+		want.Since = math.MaxInt64
+		if got, ok := h.ResumeAtEnd("k", id); ok == want.Gap || ok && !reflect.DeepEqual(got, want) {
+			t.Errorf("ResumeAtEnd(since%+d) = %+v, %v, but Resume returns %+v", id-since, got, ok, want)
+		}
 	}
 }
 

@@ -23,6 +23,8 @@ func (s scriptedPages) Resume(context.Context, string, int64, bool) (channel.Pag
 	return <-s.pages, nil
 }
 
+func (scriptedPages) ResumeAtEnd(string, int64) (channel.Page, bool) { return channel.Page{}, false }
+
 // The messages "a" and "b" are pushed while a client waits for its page, and have left the store
 // when that page is read. The client still gets them, and a notice wherever a message is missing.
 func TestGapNoticeStandsWhereTheGapIs(t *testing.T) {

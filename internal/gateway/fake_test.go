@@ -114,7 +114,10 @@ func (k *fakeKeys) Unsubscribe(_ channel.SinkID, c *channel.Channel) {
 	}
 }
 
-func (k *fakeKeys) HighestID() int64      { return 0 }
+func (k *fakeKeys) HighestID() int64 { return 0 }
+
+func (k *fakeKeys) ResumeAtEnd(string, int64) (channel.Page, bool) { return channel.Page{}, false }
+
 func (k *fakeKeys) Receiving(string) bool { return true }
 
 func (k *fakeKeys) Start(channel.SinkID, []message.Push, func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
