@@ -95,7 +95,7 @@ func (h *HTTP) admitReader(r *http.Request, key, token string, need grant.Rights
 	request := grant.NewRequest(message.Credential{}, key, need, h.Guard.Stamp()).Under(grant.Legacy)
 	switch {
 	case need == grant.Presence: // A list of keys gives no right to their members.
-		request.Credential, err = h.Guard.authorizeUnlisted(r.Context(), key, token)
+		request.Credential, err = h.Guard.authorizeUnlisted(r.Context(), key, h.Guard.readToken(token))
 	case !h.Guard.Access().HasOpenHistory(key):
 		request.Credential, err = h.Guard.Authorize(r.Context(), key, token)
 	}
@@ -122,7 +122,7 @@ func (g *Guard) identifyClient(ctx context.Context, r *grant.Request, q authorit
 		return err
 	}
 
-	_, err = g.verifyToken(ctx, r, q.Token)
+	_, err = g.verifyToken(ctx, r, g.readToken(q.Token))
 	return err
 }
 
@@ -151,7 +151,7 @@ func (h *HTTP) User(r *http.Request) (credential message.Credential, err error) 
 	isLeftToHook := q.Token == "" || ignoresTokens
 	switch {
 	case h.Guard.IsConnectionToken(q.Token):
-		credential, err = h.Guard.identify(ctx, q.Token)
+		credential, err = h.Guard.identify(ctx, &sentToken{text: q.Token})
 	case isLeftToHook && h.Guard.Hooks.Has(hooks.Connect):
 		q.From.Headers = h.Guard.Hooks.Forwarded(r)
 		var connection *auth.Connection

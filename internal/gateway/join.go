@@ -82,6 +82,9 @@ type JoinAccess struct {
 	// message.ErrToken refuses the subscription with TokenRefused, and any other error with
 	// AuthFailed.
 	Ask func(context.Context, *Join) error
+	// Verified belongs to Access.Verify, which may store what it has learned about the token. The
+	// following keys with the same token are then verified in turn, and begin with that value.
+	Verified any
 
 	isAdmitted bool
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"slices"
@@ -447,25 +448,71 @@ const maxChecks = 32
 
 // Run runs the step for each of the joins that needs it, and waits for the results.
 func (ck *checker) Run(from fair.Address, joins []Join, step poolStep) {
-	if len(joins) == 1 {
-		ck.runOne(from, &joins[0], step)
+	if step != (tokenStep{}) || len(joins) == 1 {
+		ck.runEach(from, joins, step)
 		return
 	}
-	_ = parallel.Each(len(joins), maxChecks, func(i int) error {
-		ck.runOne(from, &joins[i], step)
+
+	groups := groupByToken(joins)
+	_ = parallel.Each(len(groups), maxChecks, func(i int) error {
+		rest := ck.runFirst(from, groups[i], step)
+		ck.runEach(from, rest, step)
 		return nil // A check puts its error into the Join.
 	})
 }
 
-func (ck *checker) runOne(from fair.Address, j *Join, step poolStep) {
-	if j.Why != 0 || !step.isNeeded(ck, j) {
-		return
+// groupByToken splits joins wherever the token changes.
+func groupByToken(joins []Join) (groups [][]Join) {
+	start := 0
+	for end := 1; end <= len(joins); end++ {
+		if end == len(joins) || subtle.ConstantTimeCompare([]byte(joins[end].Token), []byte(joins[start].Token)) == 0 {
+			groups = append(groups, joins[start:end])
+			start = end
+		}
+	}
+	return groups
+}
+
+// runEach runs the step concurrently for the joins that need it.
+func (ck *checker) runEach(from fair.Address, joins []Join, step poolStep) {
+	switch {
+	case len(joins) == 1:
+		ck.runFirst(from, joins, step)
+	case ck.AnyNeeds(joins, step):
+		_ = parallel.Each(len(joins), maxChecks, func(i int) error {
+			ck.runFirst(from, joins[i:i+1], step)
+			return nil
+		})
+	}
+}
+
+// runFirst runs the step for the first of the joins that needs it, and for the following ones
+// while they can share Join.Verified. All joins must have one token. It returns the remaining ones.
+func (ck *checker) runFirst(from fair.Address, joins []Join, step poolStep) (rest []Join) {
+	if !ck.AnyNeeds(joins, step) {
+		return nil
 	}
 	ck.slots <- struct{}{}
 	defer func() { <-ck.slots }()
 	ctx, cancel := context.WithTimeout(context.Background(), ck.cfg.StoreTimeout)
 	defer cancel()
-	step.run(ctx, ck, from, j)
+
+	var verified any
+	for i := range joins {
+		j := &joins[i]
+		if j.Why != 0 || !step.isNeeded(ck, j) {
+			continue
+		}
+
+		j.Verified = verified
+		step.run(ctx, ck, from, j)
+		verified = j.Verified
+		j.Verified = nil // A second verification must begin anew, to notice a revocation.
+		if verified == nil {
+			return joins[i+1:]
+		}
+	}
+	return nil
 }
 
 // LogFailure logs that a check or read for a subscription to key has failed, at most once a second.
