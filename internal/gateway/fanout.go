@@ -417,6 +417,17 @@ func (fo *fanout) sendPrefixed(l *loop, c *conn, s *subscription, set *subscribe
 	}
 	fo.delivered += int64(len(pass.current) - first)
 
+	if len(f.bytes) <= maxCopies && !l.g.sockets.IsShort() {
+		l.sender.SendCopy(l, c, len(pass.current)-first, func(dst []byte) []byte {
+			for i := first; i < len(pass.current); i++ {
+				s.seen = pass.current[i].ID
+				dst = append(f.prefix.AppendPrefix(dst, Session{l, c}, pass.current[i]), f.frame(i)...)
+			}
+			return dst
+		})
+		return
+	}
+
 	var out []byte
 	for i := first; i < len(pass.current); i++ {
 		s.seen = pass.current[i].ID

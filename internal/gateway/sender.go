@@ -22,6 +22,7 @@ import (
 type sender struct {
 	batch      []batchEntry
 	ciphertext frames // encrypted output that is in the batch
+	copies     frames // the output of SendCopy that is in the batch
 	position   int64  // ID of the client's last message before this send, or 0; see SetPosition
 
 	late map[uint32]lateClient // by connection index; see sender_progress.go
@@ -87,6 +88,27 @@ func (sn *sender) SendFrames(l *loop, c *conn, b []byte, messages int, f *frames
 		sn.encryptAndSend(l, c, b, messages)
 	default:
 		sn.sendPlain(l, c, b, messages, f)
+	}
+}
+
+// maxCopies is the size of sender.copies, in bytes, at which the batch is sent.
+const maxCopies = 256 << 10
+
+// SendCopy is like Send for bytes that differ for each connection. The function appendTo appends
+// them to a buffer that the loop reuses, so they leave no garbage.
+func (sn *sender) SendCopy(l *loop, c *conn, messages int, appendTo func(dst []byte) []byte) {
+	// Flush must not reset the buffer, because SendFrames may flush before it has used the bytes.
+	if len(sn.batch) == 0 {
+		sn.copies.reset(2 * maxCopies)
+	}
+
+	from := len(sn.copies.bytes)
+	sn.copies.bytes = appendTo(sn.copies.bytes)
+	sn.SendFrames(l, c, sn.copies.bytes[from:], messages, &sn.copies)
+
+	if len(sn.copies.bytes) >= maxCopies {
+		sn.Flush(l)
+		sn.copies.reset(2 * maxCopies)
 	}
 }
 
@@ -247,8 +269,8 @@ func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames, isReady bool
 		}
 	}
 
-	if f == &sn.ciphertext {
-		// Copy, so that a few bytes do not keep the shared ciphertext buffer alive.
+	if f == &sn.ciphertext || f == &sn.copies {
+		// Copy, so that a few bytes do not keep the loop's shared buffer alive.
 		piece.bytes, f = bytes.Clone(piece.bytes), nil
 	}
 	if f != nil {
