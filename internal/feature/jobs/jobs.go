@@ -67,6 +67,9 @@ type Queue struct {
 	// FindUrgent gets the jobs of the backlog in order, and returns those that must not wait for
 	// their turn; see lane_urgent.go. It may get a job more than once. The field may be nil.
 	FindUrgent func([]store.Item) []store.Item
+	// Patience returns how long a due job may wait to share a pass with later jobs; see
+	// lane_gather.go. The field may be nil.
+	Patience func(*store.Item) time.Duration
 	// RestIfUnsaved is the Result.Rest of a job whose result cannot be stored.
 	RestIfUnsaved time.Duration
 	// Overdue is the lag at which Status reports a problem.

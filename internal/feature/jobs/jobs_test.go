@@ -48,6 +48,7 @@ func run(t *testing.T, test func(*fixture)) {
 			f.runner = jobs.New(jobs.Config{Items: f, Nodes: peers.Single{Name: "n1"}, Log: slog.New(slog.DiscardHandler)})
 			f.runner.Add(jobs.Queue{
 				Name: "q", Set: "q", HasBulk: true, HasSmallBulk: true, Handle: f.handle, PageSize: 100, MaxJobs: maxJobs, Overdue: 5 * time.Second,
+				Patience: patienceOf,
 			})
 			var running sync.WaitGroup
 			running.Go(func() { f.runner.Run(t.Context()) })
@@ -59,6 +60,13 @@ func run(t *testing.T, test func(*fixture)) {
 			test(f)
 		})
 	}
+}
+
+func patienceOf(job *store.Item) time.Duration {
+	if string(job.Value) == "patient" {
+		return time.Second
+	}
+	return 0
 }
 
 // handle takes 10 milliseconds for each job.
@@ -123,6 +131,22 @@ func TestBulkWorkDelaysNoOtherJobAndFinishes(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestPatientJobsGatherButDelayNoOtherJob(t *testing.T) {
+	run(t, func(f *fixture) {
+		const ms = time.Millisecond
+		for _, due := range []time.Duration{2000, 2400, 2800, 3200, 3900} {
+			f.add("patient", time.Now().Add(due*ms))
+		}
+		f.add("urgent", time.Now().Add(3500*ms))
+
+		f.expectAfter(2790*ms, "patient", 0)
+		f.expectAfter(60*ms, "patient", 3) // The first job cannot wait for the fourth.
+		f.expectAfter(680*ms, "urgent", 1)
+		f.expectAfter(0, "patient", 4)
+		f.expectAfter(390*ms, "patient", 5) // The last job has nothing to wait for.
+	})
 }
 
 func TestKeptJobsAreReportedAndBlockNoOthers(t *testing.T) {

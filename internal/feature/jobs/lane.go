@@ -198,6 +198,9 @@ func (l *lane) pass(ctx context.Context) (pause time.Duration, err error) {
 	if from >= to { // The first job is not due yet.
 		return min(max(q.Times.Due(from).Sub(now), minPause), PollInterval), nil
 	}
+	if wait, err := l.gather(ctx, &first[0], now); wait > 0 || err != nil {
+		return wait, err
+	}
 	for searched := from; from < to && err == nil && q.mayWork(ctx); {
 		if searched, err = l.serveUrgent(ctx, searched); err != nil {
 			break

@@ -92,6 +92,26 @@ func priorityOf(it *store.Item) message.Priority {
 	return message.SmallBulk
 }
 
+// A wake-up may be late by its wake_after divided by patienceDivisor, unless it is urgent or its
+// wake_after is below minPatientDelay.
+const (
+	patienceDivisor = 30
+	minPatientDelay = 10 * time.Second
+)
+
+// patienceOf implements jobs.Queue.Patience. Bulk work does not wait, because it fills its passes.
+func patienceOf(it *store.Item) time.Duration {
+	if priorityOf(it) != message.Normal {
+		return 0
+	}
+	// The deadlines of an item have one delay, unless they are being tried again.
+	misses, deadlines, _ := decodeDeadlines(it.Value)
+	if misses > 0 || len(deadlines) == 0 || deadlines[0].Delay < minPatientDelay {
+		return 0
+	}
+	return deadlines[0].Delay / patienceDivisor
+}
+
 // deadlineFormat is the first byte of the value of a store item with deadlines. The second byte
 // says how often their messages were not found. The deadlines follow, each as its message ID in 8
 // bytes, its delay in milliseconds as a varint, the length of its key in one byte, and the key.

@@ -24,3 +24,20 @@ func FuzzDecodeDeadlines(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyLongOrdinaryDeadlinesWaitForOthers(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		priority    message.Priority
+		delay, want time.Duration
+	}{
+		{message.Normal, 30 * time.Second, time.Second},
+		{message.Normal, 9 * time.Second, 0},
+		{message.High, 30 * time.Second, 0},
+	} {
+		item := deadlineItem(time.Now(), tt.priority, 0, []message.Deadline{{Key: "a", Delay: tt.delay}})
+		if got := patienceOf(&item); got != tt.want {
+			t.Errorf("with the priority %v and wake_after %v, the patience is %v, want %v", tt.priority, tt.delay, got, tt.want)
+		}
+	}
+}
