@@ -2,18 +2,21 @@ package gateway
 
 import (
 	"context"
+	"math"
 	"sync"
 )
 
 // maxAsks limits the jobs that wait for the application's backend. It is only a last resort:
 // package hooks has much lower limits for each hook, and ends every call after a timeout.
-const maxAsks = 1 << 16
+const maxAsks = maxQueuedJobs
 
 // askers runs the jobs that wait for the application's backend. Each job has its own goroutine, so
 // a backend that hangs takes no worker from the pool and no place from max_joining. The zero value
-// is ready to use.
+// is ready to use. The handlers of setup_in_place.go run here too, because they wait for the pool.
 type askers struct {
 	wg sync.WaitGroup
+	// goroutines has no limit of its own. It only saves each job from growing a new stack.
+	goroutines pool
 
 	mu      sync.Mutex // guards the following fields
 	running int
@@ -32,10 +35,14 @@ func (a *askers) Run(job func(context.Context)) bool {
 	}
 	if a.ctx == nil {
 		a.ctx, a.cancel = context.WithCancel(context.Background())
+		a.goroutines.MaxWorkers = math.MaxInt
 	}
 	a.running++
 	ctx := a.ctx
-	a.wg.Go(func() {
+	a.wg.Add(1)
+	// The pool accepts the job, because maxAsks does not exceed maxQueuedJobs.
+	a.goroutines.Run(func() {
+		defer a.wg.Done()
 		job(ctx)
 		a.mu.Lock()
 		defer a.mu.Unlock()
@@ -53,6 +60,7 @@ func (a *askers) Stop() {
 	}
 	a.mu.Unlock()
 	a.wg.Wait()
+	a.goroutines.Stop()
 }
 
 // RunHook runs job on a goroutine that may wait for the application's backend, and reports whether

@@ -33,6 +33,7 @@ type Listener struct {
 
 	services   atomic.Pointer[[]Service]
 	webSockets atomic.Pointer[[]webSocketRoute]
+	inPlace    atomic.Pointer[inPlaceRoutes]
 	http2      atomic.Pointer[Listener] // accepts the HTTP/2 connections; see ServeHTTP2
 
 	mu       sync.Mutex

@@ -107,12 +107,12 @@ func (l *loop) dispatchInput(c *conn, b []byte) int {
 		return l.setup.ReadProxyHeader(l, c, b)
 	case expectsFirstBytes:
 		l.setup.AdmitOrQueue(l, c)
-	case awaitsAdmission:
+	case awaitsAdmission, inHandler:
 	case handshaking:
 		return l.tls.FeedHandshake(l, c, b)
 	case sniffing:
 		l.setup.Sniff(l, c, b)
-	case inHeaders:
+	case inHeaders, expectsBody:
 		return l.setup.ReadHeaders(l, c, b)
 	case open:
 		if l.fence.Refuses(l, c) {

@@ -155,7 +155,7 @@ func (l *loop) handleDeadline(c *conn) {
 		l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
 	case expectsFirstBytes:
 		l.close(c, l.timeoutReason(c))
-	case expectsProxyHeader, sniffing, inHeaders:
+	case expectsProxyHeader, sniffing, inHeaders, expectsBody:
 		l.close(c, FirstPacketTimeout)
 	case flushing, lingering:
 		if l.sender.IsFinishing(l, c) {

@@ -17,6 +17,7 @@ import (
 //
 //	capital letter ─> HTTP? ─┬─ GET /sub, Upgrade: websocket ─> WebSocket protocol of the path
 //	                         ├─ a plain request that a protocol matches ─> that protocol
+//	                         ├─ a page's subscription ─> its HTTP handler, in place
 //	                         └─ any other request ─> net/http
 //	anything else ───────────> the first protocol of the listener that matches
 
@@ -26,6 +27,7 @@ import (
 type setup struct {
 	waiting  fair.Queue[id]
 	admitted int          // number of connections admitted in the current turn
+	inPlace  int          // number of requests that are being served in place
 	headers  bufio.Reader // reused by parseHeaders
 }
 

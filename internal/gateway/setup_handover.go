@@ -231,8 +231,12 @@ func (ln *Listener) moveToLoop(w http.ResponseWriter, o origin, begin func(*loop
 	if err != nil {
 		return err
 	}
-	if s, ok := nc.(*http2Stream); ok {
-		return ln.adoptStream(s, o, begin)
+	switch nc := nc.(type) {
+	case *http2Stream:
+		return ln.adoptStream(nc, o, begin)
+	case *inPlaceWriter:
+		nc.origin, nc.begin = o, begin
+		return nil
 	}
 	unread, _ := io.ReadAll(io.LimitReader(buffered.Reader, int64(buffered.Reader.Buffered())))
 	if h, ok := nc.(*httpConn); ok {

@@ -78,7 +78,7 @@ func (c *httpConn) Read(p []byte) (int, error) {
 func (c *httpConn) countHeaders(part []byte) {
 	h, g := &c.headers, c.g
 	h.size += len(part)
-	h.memory += len(part) + headerFieldOverhead*bytes.Count(part, []byte("\n"))
+	h.memory += headerMemory(part)
 	if h.memory <= smallHeaderMemory {
 		return
 	}
@@ -91,6 +91,11 @@ func (c *httpConn) countHeaders(part []byte) {
 		g.Stats.Closed[Memory].Add(1)
 		g.refusals.Log(Memory, c.RemoteAddr().String())
 	}
+}
+
+// headerMemory estimates the bytes of memory that net/http uses for a piece of request headers.
+func headerMemory(part []byte) int {
+	return len(part) + headerFieldOverhead*bytes.Count(part, []byte("\n"))
 }
 
 // refuseHeaders answers headers that are too long. net/http may call Read again afterwards.

@@ -45,6 +45,8 @@ func (st *setup) ReadHeaders(l *loop, c *conn, b []byte) int {
 	switch {
 	case size == 0:
 	case st.matchRequest(l, c, b):
+	case l.listenerOf(c).inPlace.Load().match(b):
+		return st.serveInPlace(l, c, b, size)
 	case c.kind() == Public && mentionsWebSocket(b[:size]):
 		return st.serveWebSocketHandshake(l, c, b, size)
 	default:

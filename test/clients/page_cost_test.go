@@ -1,0 +1,160 @@
+package clients
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
+)
+
+const (
+	handedOver     = "gopush_connections_http_total"
+	allocatedBytes = "go_memstats_alloc_bytes_total"
+)
+
+// sendInPieces writes each piece of a request separately, and reads the headers of the response.
+func sendInPieces(t *testing.T, c *testkit.RawConn, pieces ...string) *http.Response {
+	t.Helper()
+	c.SetDeadline(time.Now().Add(time.Minute))
+	for _, piece := range pieces {
+		io.WriteString(c.Conn, piece)
+	}
+	response, err := http.ReadResponse(c.Reader, nil)
+	if err != nil {
+		t.Fatalf("%.200q: %v", pieces, err)
+	}
+	return response
+}
+
+func liveHead(body string) string {
+	return fmt.Sprintf("POST /v1/live HTTP/1.1\r\nHost: node\r\nContent-Length: %d\r\n\r\n", len(body))
+}
+
+// The engine "net" gives every request to net/http, so its responses are the reference.
+func TestPagesGetTheSameResponsesWithoutNetHTTP(t *testing.T) {
+	testenv.Linux(t, "epoll")
+	t.Parallel()
+	const origins = "--allowed-origins=https://app.example"
+	node, reference := testkit.StartNode(t, origins), testkit.StartNode(t, origins, "--engine=net")
+
+	describe := func(n *testkit.Node, pieces []string) string {
+		r := sendInPieces(t, n.DialPublic(), pieces...)
+		for _, varying := range []string{"Date", "Gopush-Position"} {
+			r.Header.Del(varying)
+		}
+		var body []byte
+		if r.StatusCode != http.StatusOK {
+			body, _ = io.ReadAll(r.Body)
+		}
+		return fmt.Sprintln(r.Proto, r.Status, r.Header, string(body))
+	}
+
+	const get, body = "GET /v1/sub/a HTTP/1.1\r\nHost: node\r\n", `{"subscriptions":[{"keys":["a","b"]}]}`
+	long := body + strings.Repeat(" ", 10<<10)
+	for _, tt := range []struct {
+		handovers float64
+		pieces    []string
+	}{
+		{0, []string{get + "Origin: https://app.example\r\n\r\n"}},
+		{0, []string{get + "Origin: https://other.example\r\n\r\n"}},
+		{0, []string{get + "Last-Event-ID: never\r\n\r\n"}},
+		{0, []string{"GET /v1/sub?key=a&key=b HTTP/1.0\r\nHost: node\r\n\r\n"}},
+		{0, []string{"GET /v1/sub/ HTTP/1.1\r\nHost: node\r\n\r\n"}},
+		{0, []string{liveHead(body) + body}},
+		{0, []string{liveHead(body), body}},
+		{0, []string{liveHead("")}},
+		{1, []string{liveHead(long), long}},
+		{1, []string{get + "\r\n" + get + "\r\n"}},
+		{1, []string{get + "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n"}},
+		{1, []string{get + "Expect: more\r\n\r\n"}},
+		{1, []string{get + "Content-Length : 5\r\n\r\n"}},
+		{1, []string{get + "Name: \x01\r\n\r\n"}},
+		{1, []string{get + "Host: other\r\n\r\n"}},
+		{1, []string{"GET /v1/sub/a HTTP/1.1\r\nHost: a/b\r\n\r\n"}},
+		{1, []string{"GET /v1/sub/a HTTP/1.1\r\n\r\n"}},
+	} {
+		first, before := node.MetricValue(handedOver), node.MetricValue(handedOver)
+		if got, want := describe(node, tt.pieces), describe(reference, tt.pieces); got != want {
+			t.Errorf("%.200q gets\n%swant\n%s", tt.pieces, got, want)
+		}
+		byMetrics := before - first
+		if got := node.MetricValue(handedOver) - before - byMetrics; got != tt.handovers {
+			t.Errorf("%.200q has gone to net/http %v times, want %v", tt.pieces, got, tt.handovers)
+		}
+	}
+}
+
+// bytesAllocatedBy returns how many bytes the node allocates while f runs.
+func bytesAllocatedBy(n *testkit.Node, f func()) int {
+	n.MetricValue(allocatedBytes) // The first report allocates more than later ones.
+	first, before := n.MetricValue(allocatedBytes), n.MetricValue(allocatedBytes)
+	f()
+	return int(n.MetricValue(allocatedBytes) - before - (before - first))
+}
+
+func TestTokenOfAPageIsVerifiedOnce(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--jwt.hmac-secret="+testkit.JWTSecret, `--namespace=[{"prefix":"team:","subscribe":"token"}]`)
+	keys := make([]string, 256)
+	for i := range keys {
+		keys[i] = fmt.Sprintf("team:%016d", i)
+	}
+	list, _ := json.Marshal(keys)
+
+	for _, tt := range []struct {
+		name, token string
+		status      int
+	}{
+		{"valid", testkit.SignCentrifuge(t, testkit.JWTSecret, "", time.Hour, keys...), http.StatusOK},
+		{"without the last key", testkit.SignCentrifuge(t, testkit.JWTSecret, "", time.Hour, keys[:255]...), http.StatusForbidden},
+		{"expired", testkit.SignCentrifuge(t, testkit.JWTSecret, "", -time.Hour, keys...), http.StatusForbidden},
+		{"of another secret", testkit.SignCentrifuge(t, testkit.OtherSecret, "", time.Hour, keys...), http.StatusForbidden},
+	} {
+		body := fmt.Sprintf(`{"subscriptions":[{"token":%q,"keys":%s}]}`, tt.token, list)
+		const pages = 8
+		got := bytesAllocatedBy(n, func() {
+			for range pages {
+				if r := sendInPieces(t, n.DialPublic(), liveHead(body), body); r.StatusCode != tt.status {
+					t.Fatalf("a token that is %s gets %s, want %d", tt.name, r.Status, tt.status)
+				}
+			}
+		})
+		// The record of each refused key copies the token once, and a verification several times.
+		if perKey := got / pages / len(keys); perKey > 2*len(tt.token) {
+			t.Errorf("a token that is %s has %d bytes, and the node allocates %d for each key", tt.name, len(tt.token), perKey)
+		}
+	}
+}
+
+func TestDeliveryToPagesWithSeveralKeysLeavesNoGarbage(t *testing.T) {
+	testenv.Linux(t, "epoll")
+	t.Parallel()
+	n := testkit.StartNode(t, "--loops=1")
+	pages := make([]*testkit.RawConn, 50)
+	for i := range pages {
+		pages[i] = n.DialPublic()
+		sendInPieces(t, pages[i], "GET /v1/sub?key=a&key=b HTTP/1.1\r\nHost: node\r\nAccept: text/event-stream\r\n\r\n")
+	}
+
+	const messages, size = 50, 8000
+	got := bytesAllocatedBy(n, func() {
+		for i := range messages {
+			text := fmt.Sprintf("<%0*d>", size, i)
+			n.Push("a", text, "")
+			for _, page := range pages {
+				if event, err := page.Reader.ReadString('>'); !strings.HasSuffix(event, text) {
+					t.Fatalf("message %d arrives as %.200q: %v", i, event, err)
+				}
+			}
+		}
+	})
+	if each := got / messages / len(pages); each > size/2 {
+		t.Errorf("a delivery of %d bytes allocates %d", size, each)
+	}
+}
