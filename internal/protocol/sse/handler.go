@@ -40,7 +40,10 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	f, contentType := chooseFormat(r, len(joins))
+
+	isBare := hasFlag(r, "bare")
+	wantsEvents := isBare || strings.Contains(r.Header.Get("Accept"), "text/event-stream")
+	f, contentType := chooseFormat(wantsEvents, isBare, len(joins))
 	if err := cfg.prepare(joins, f); err != nil {
 		return err
 	}
@@ -51,10 +54,10 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 		format:            f,
 		hasDevice:         joins[0].Device != "",
 		hasFilter:         joins[0].Filter != nil,
-		wantsDeletions:    r.URL.Query().Get("deletions") == "1",
-		readsStatus:       !wantsEvents(r),
-		pingsWithPosition: wantsBare(r),
-		startsWithPing:    !wantsEvents(r) && mayBeCompressed(r),
+		wantsDeletions:    hasFlag(r, "deletions"),
+		readsStatus:       !wantsEvents,
+		pingsWithPosition: isBare,
+		startsWithPing:    !wantsEvents && mayBeCompressed(r),
 	}
 	refusal := cfg.start(w, r, p, state, joins)
 	switch {
@@ -100,12 +103,10 @@ func (cfg Config) start(w http.ResponseWriter, r *http.Request, p gateway.Protoc
 	return refusal
 }
 
-func wantsEvents(r *http.Request) bool {
-	return strings.Contains(r.Header.Get("Accept"), "text/event-stream") || wantsBare(r)
-}
-
-func wantsBare(r *http.Request) bool {
-	return strings.Contains(r.URL.RawQuery, "bare") && r.URL.Query().Get("bare") == "1"
+// hasFlag reports whether a parameter of r is 1. It parses the query, which has a long token, only
+// if the name occurs in it.
+func hasFlag(r *http.Request, name string) bool {
+	return strings.Contains(r.URL.RawQuery, name) && r.URL.Query().Get(name) == "1"
 }
 
 // mayBeCompressed reports whether r has passed a proxy, and allows it to compress the response.
@@ -121,11 +122,11 @@ func mayBeCompressed(r *http.Request) bool {
 	return false
 }
 
-// chooseFormat returns the response format that r asks for, given its number of keys.
-func chooseFormat(r *http.Request, keys int) (f format, contentType string) {
-	events := eventFormat{isBare: wantsBare(r)}
+// chooseFormat returns the response format that a client asks for, given its number of keys.
+func chooseFormat(wantsEvents, isBare bool, keys int) (f format, contentType string) {
+	events := eventFormat{isBare: isBare}
 	switch {
-	case !wantsEvents(r):
+	case !wantsEvents:
 		return lineFormat{}, "application/x-ndjson"
 	case keys > 1:
 		return multiKeyEventFormat{events}, "text/event-stream"
