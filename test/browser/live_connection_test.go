@@ -161,7 +161,7 @@ func TestLivePageNeitherLoopsNorStaysSilent(t *testing.T) {
 		for range 20 {
 			p.evaluate(`probe.skip(3000)`)
 		}
-		if got := s.attempts.Load(); got > 10 || p.evaluate("probe.refreshes > 10") == "true" {
+		if got := s.attempts.Load(); got > 40 || p.evaluate("probe.refreshes > 10") == "true" {
 			t.Errorf("in a minute, the page has subscribed %d times, and refreshed %s times", got, p.evaluate("probe.refreshes"))
 		}
 	})

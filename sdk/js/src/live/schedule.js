@@ -18,7 +18,7 @@ export function backOff(failures, limit) {
 }
 
 /** @type {(failures: number) => number} */
-export const reconnectDelay = (failures) => backOff(failures, 10_000);
+export const reconnectDelay = (failures) => backOff(failures, 5000);
 
 /**
  * Returns the time that a response's header Retry-After asks for, or 0.

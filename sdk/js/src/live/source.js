@@ -37,6 +37,10 @@ export class Source {
     );
   }
 
+  get canRefresh() {
+    return this.#src !== "" || !this.#activity.isResponseToPost;
+  }
+
   get #url() {
     return this.#src || withoutFragment(location.href);
   }
@@ -45,7 +49,7 @@ export class Source {
   async #refresh() {
     // A region that arrives later may be newer than the response.
     const regions = [...this.regions];
-    if (!this.#src && this.#activity.isResponseToPost) {
+    if (!this.canRefresh) {
       return stopAll(
         regions,
         'A POST has rendered this page. Redirect after it, or set the attribute "src".',

@@ -18,7 +18,7 @@ export function readToken(element) {
   const { sub, channels, iat, exp } = readClaims(text);
 
   const isList = Array.isArray(channels) && channels.every((key) => key && typeof key === "string");
-  if (!isList || channels.length === 0) {
+  if (!isList) {
     throw new Error(
       'The claim "channels" of the token must be an array of keys, such as ["team:7"].',
     );

@@ -249,6 +249,16 @@ const cases = {
     render(page(2));
     expect([$("p").title, $("input").id, $("[name=_token]").value, isNoticed()], "in1,in1,2,false");
   },
+  "section that a script has wrapped"() {
+    const page = (items) => list(items, (x) => `<h2 id="${x}">${x}</h2><div>${x}${Math.random()}</div>`);
+    for (const after of ["xab", "axb", "ba", "b"]) {
+      start(page("ab"));
+      const wrapper = root.insertBefore(document.createElement("section"), $("h2"));
+      wrapper.append($("h2"), $("div"));
+      render(page(after));
+      expect(root.textContent.replace(/[^abx]/g, ""), after.replace(/./g, "$&$&"));
+    }
+  },
   "random trees"() {
     let seed = 1;
     const pick = (...choices) => choices[(seed = (seed * 48271) % 2147483647) % choices.length];
