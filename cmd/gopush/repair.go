@@ -41,7 +41,8 @@ func (r *repairCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) e
 	if err := chownToDirOwner(r.Data); err != nil {
 		return fmt.Errorf("the data is repaired, but does not belong to the owner of %s: %w", r.Data, err)
 	}
-	_, err = fmt.Fprintf(app.Stdout, "repaired %s; messages kept: %d\nThe old files are in %s. Delete that directory when you no longer need it.\n",
+	_, err = fmt.Fprintf(app.Stdout, "repaired %s; messages kept: %d\nIf a part of the data was unreadable, its messages are lost, and cannot be counted.\n"+
+		"The old files are in %s. Delete that directory when you no longer need it.\n",
 		r.Data, repaired.Messages, repaired.OldFiles)
 	return err
 }

@@ -48,7 +48,7 @@ func (s *Store) Backup(ctx context.Context, w io.Writer) error {
 	}
 	err = out.blocks.write(blockBegin, snap.header.encode())
 	if err == nil {
-		err = snap.copyTo(ctx, out, isLow)
+		err = explainDamage(snap.copyTo(ctx, out, isLow))
 	}
 	if err != nil {
 		// This error is ignored, because the original failure may have been a write to w.
