@@ -53,6 +53,23 @@ func TestLivePageRecoversFromEachOutage(t *testing.T) {
 	})
 }
 
+func TestLivePageReconnectsWhenItRenewsAnOldToken(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		old := jwt.MapClaims{"iat": time.Now().Add(-2 * time.Hour).Unix()}
+		s := startLiveSite(t, liveBackend{body: region("", firstState), claims: old})
+		p := s.open(b)
+		s.set(func(b *liveBackend) { b.claims = nil })
+		p.evaluate(`probe.fire("renewal")`)
+		testkit.Eventually(t, "the page reconnects", func() bool { return s.attempts.Load() == 2 })
+
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+		if got := s.attempts.Load(); got != 2 {
+			t.Errorf("the page has connected %d times, want 2", got)
+		}
+	})
+}
+
 func TestLivePageRestsWhileHidden(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := startLiveSite(t, liveBackend{body: region("", firstState)})

@@ -8,7 +8,7 @@ import { compareIDs } from "./subscription.js";
 
 /**
  * A key of a request, with the subscriptions that want it, and the token to send for it.
- * @typedef {{ key: string, token: string, members: Subscription[] }} Wanted
+ * @typedef {{ key: string, token: string, halfLifeAt: number, members: Subscription[] }} Wanted
  */
 
 /** Link connects all regions of a page to one node, normally with one request. */
@@ -45,12 +45,20 @@ export class Link {
     this.update();
   }
 
-  /** Connects again if the subscriptions' keys have changed. A new token alone is no reason. */
+  /**
+   * Connects again if the keys have changed, or if a new token can replace one that is half used.
+   * Pages that have loaded together would otherwise all reconnect when their tokens expire.
+   */
   update() {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
       const requests = this.#isResting ? [] : this.#plan();
-      if (!areSameRequests(requests, this.#requests)) void this.#connect(requests);
+      const hasOldToken = this.#requests
+        .flat()
+        .some(({ members, halfLifeAt }) =>
+          members.some(({ token }) => token.issuedAt > halfLifeAt),
+        );
+      if (hasOldToken || !areSameRequests(requests, this.#requests)) void this.#connect(requests);
     }, this.#notBefore - performance.now());
   }
 
@@ -206,7 +214,8 @@ function collectKeys(subscriptions) {
   }
   return [...byKey].map(([key, members]) => {
     const newest = members.reduce((a, b) => (b.token.issuedAt > a.token.issuedAt ? b : a));
-    return { key, token: newest.token.text, members };
+    const { text, issuedAt, lifetime } = newest.token;
+    return { key, token: text, halfLifeAt: issuedAt + lifetime / 2, members };
   });
 }
 
