@@ -52,6 +52,9 @@ func TestInstallNeedsNoGoButInstallsNothingOutdated(t *testing.T) {
 		{"Node.js", "touch sdk/js/src/new.ts; make install GO=./go HAS_NODE=yes", "rebuilt with bell", " with bell", "serves the bell"},
 		{"Node.js and sudo", "rm bin/gopush.js; SUDO_USER=ada make install GO=./go HAS_NODE=yes", "rebuilt with bell", " with bell", ""},
 		{"Node.js without Go", "rm bin/gopush.js; make install GO=missing-go HAS_NODE=yes", "built", "", "make sdk build"},
+		{"build, then sudo without Go", "rm bin/gopush.js; make build GO=./go HAS_NODE=yes; make install GO=missing-go", "rebuilt with bell", " with bell", "serves the bell"},
+		{"build with failing Node.js", "rm bin/gopush.js; echo false >tools/deps.sh; make build GO=./go HAS_NODE=yes; make install GO=missing-go", "rebuilt", "", "could not be built"},
+		{"no embedded bell", "rm sdk/js/embedded/gopush.js; make install GO=./go HAS_NODE=yes", "rebuilt with bell", " with bell", "serves the bell"},
 		{"failing Node.js", "rm bin/gopush.js; echo false >tools/deps.sh; make install GO=./go HAS_NODE=yes", "rebuilt", "", "could not be built"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
