@@ -181,6 +181,9 @@ func TestAutoReadWaitsForLiveRegion(t *testing.T) {
 		p.clickInElement(`[aria-label="Mark as unread"]`)
 		s.notifyAbout("/#4")
 		s.awaitUnread("/#3")
+		p.call("browsingContext.reload", jsonObject{"wait": "complete"}, nil)
+		s.notifyAbout("/#5")
+		s.awaitUnread("/#3")
 		p.expectNoErrors()
 	})
 }
@@ -237,7 +240,8 @@ func TestAutoReadFollowsNavigation(t *testing.T) {
 				s.awaitUnread("/other")
 				p.expectValue("highest", "2") // The window has loaded no new document.
 
-				if name == "Turbo" {
+				p.evaluate("entries = history.length") // htmx adds an entry for the same address.
+				if name != "router" {
 					s.notifyAbout("/next")
 					p.awaitInElement(".gopush-badge", "2")
 					p.click("Next")
@@ -247,7 +251,7 @@ func TestAutoReadFollowsNavigation(t *testing.T) {
 				// The Back button may show an old copy of the page.
 				s.notifyAbout("/")
 				p.awaitInElement(".gopush-badge", "2")
-				p.evaluate("skew += 11e3; history.back()")
+				p.evaluate("skew += 11e3; history.go(entries - history.length - 1)")
 				p.await(`location.pathname === "/"`)
 				s.notifyAbout("/third")
 				p.awaitInElement(".gopush-badge", "3")

@@ -3,6 +3,7 @@ import type { CategoryState, Inboxes, InboxKeys, InboxMessage } from "../browser
 import { useInboxes, type Result } from "../react/index.js";
 import { isRoute, toAddress } from "./address.js";
 import { readContent } from "./content.js";
+import { isKeptUnread } from "./kept.js";
 import { Page, pageInterval } from "./page.js";
 
 /** The milliseconds for which the badge leaves out a message while the page refreshes. */
@@ -119,7 +120,7 @@ class Reader {
 
     const { address, renderedAt, canRefresh } = Page.get();
     const due = [...this.#notes.values()].filter(
-      (note) => !note.wasRead && note.address === address,
+      (note) => !note.wasRead && note.address === address && !isKeptUnread(note.message.id),
     );
     return {
       shown: due.filter(({ arrivedAt }) => arrivedAt <= renderedAt),

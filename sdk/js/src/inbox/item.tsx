@@ -2,6 +2,7 @@ import { useId, useState, type MouseEvent, type ReactElement } from "react";
 import type { InboxMessage, Mark } from "../browser/index.js";
 import { readContent, type Content, type InboxAction } from "./content.js";
 import { IconButton } from "./icon.js";
+import { keepUnread } from "./kept.js";
 import type { InboxProps } from "./props.js";
 import type { Texts } from "./texts.js";
 import type { TimeFormat } from "./time.js";
@@ -36,6 +37,11 @@ export function Item<T>({
     if (action) onActionClick?.(message, event, action);
     else onItemClick?.(message, event);
     if ((action || content.url) && !event.ctrlKey && !event.metaKey) onLeave();
+  }
+
+  function markUnread() {
+    keepUnread(message.id);
+    onMark("unread");
   }
 
   function readOnMiddleClick({ button }: MouseEvent) {
@@ -84,7 +90,7 @@ export function Item<T>({
             icon="unread"
             label={texts.markUnread}
             aria-describedby={id}
-            onClick={() => onMark("unread")}
+            onClick={markUnread}
           />
         ) : (
           <IconButton

@@ -2,6 +2,8 @@
 // stands still while a device sleeps.
 
 import { toAddress } from "./address.js";
+import { isCached, Visits } from "./visits.js";
+import { listen, tryStorage } from "./window.js";
 
 /** For this time after an input, the user counts as present. */
 const attentionTime = 60_000;
@@ -22,16 +24,25 @@ const findRegions = (): Region[] => [...document.querySelectorAll("gopush-live")
 
 const toDate = (performanceTime: number) => Date.now() - performance.now() + performanceTime;
 
+const withoutQuery = (address: string) => address.replace(/\?[^#]*/g, "");
+
 /** Page knows which page the window shows, how old its content is, and whether a user looks at it. */
 export class Page {
   static #shared?: Page;
 
   #address = toAddress(location.href);
   /** When the page was requested. It is 0 for a page that may have come from a cache. */
-  #openedAt = Date.now();
+  #openedAt = 0;
   #activeAt = 0;
   #clickedAt = 0;
-  readonly #refreshedAt = new WeakMap<EventTarget, number>();
+  /** The address of the link that the last click has hit. */
+  #clickedLink?: string;
+  #refreshedAt = new WeakMap<EventTarget, number>();
+  readonly #pastAddresses = new Set<string>();
+  readonly #visits = new Visits((requestedAt) => {
+    this.#checkAddress();
+    this.#openedAt = requestedAt;
+  });
 
   /** Returns the window's only instance. It outlives the bells, which Turbo replaces at each visit. */
   static get(): Page {
@@ -74,16 +85,17 @@ export class Page {
 
   #noteLoad(): void {
     const [load] = performance.getEntriesByType("navigation") as PerformanceNavigationTiming[];
-    const isThisPage = (url = "") => url.startsWith("http") && toAddress(url) === this.#address;
-    if (isThisPage(load?.name)) this.#openedAt = load?.type === "back_forward" ? 0 : toDate(0);
+    if (load && load.type !== "back_forward" && !isCached(load)) this.#openedAt = toDate(0);
 
-    // A page can reload itself on an unattended desk, but a form can also lead back to its page.
-    // Only the input in the previous document distinguishes these cases.
-    const isReload = load?.type === "reload" || isThisPage(document.referrer);
-    if (!isReload) this.#activeAt = toDate(0);
-    withStorage((storage) => (this.#activeAt ||= Number(storage.getItem(activityItem))));
+    // A script can load a page on an unattended desk. Only the input in the previous document
+    // distinguishes that from a link or a form, but another site does not pass its input on.
+    const referrer = document.referrer.startsWith("http") ? toAddress(document.referrer) : "";
+    const isReload = load?.type === "reload" || referrer === this.#address;
+    const isForeign = document.referrer && !document.referrer.startsWith(`${location.origin}/`);
+    const stored = tryStorage(() => sessionStorage.getItem(activityItem));
+    this.#activeAt = isReload || (stored && !isForeign) ? Number(stored ?? 0) : toDate(0);
     listen("pagehide", () => {
-      withStorage((storage) => storage.setItem(activityItem, String(this.#activeAt)));
+      tryStorage(() => sessionStorage.setItem(activityItem, String(this.#activeAt)));
     });
   }
 
@@ -102,9 +114,11 @@ export class Page {
         if (isTrusted && !document.hidden) this.#activeAt = Date.now();
       });
     }
-    listen("click", () => {
+    listen("click", (event) => {
       this.#checkAddress();
       this.#clickedAt = Date.now();
+      const link = event.composedPath().find((target) => target instanceof HTMLAnchorElement);
+      this.#clickedLink = link?.origin === location.origin ? toAddress(link.href) : undefined;
     });
   }
 
@@ -117,17 +131,10 @@ export class Page {
       if (this.#checkAddress() && state) this.#openedAt = 0;
     });
 
-    // Turbo can also load the same address again.
-    let visitedAt = 0;
-    listen<CustomEvent>("turbo:visit", ({ detail }) => {
-      visitedAt = detail.action === "restore" ? 0 : Date.now();
-    });
-    listen("turbo:load", () => {
-      this.#checkAddress();
-      this.#openedAt = visitedAt || this.#openedAt;
-    });
-
     listen<CustomEvent>("gopush-refresh", ({ target, detail }) => {
+      this.#checkAddress();
+      // A stale region may have withheld the change.
+      if ((target as Region).hasAttribute("stale")) return;
       this.#refreshedAt.set(target!, toDate(detail.requestedAt));
     });
   }
@@ -137,21 +144,23 @@ export class Page {
     const address = toAddress(location.href);
     if (address === this.#address) return false;
 
-    const now = Date.now();
+    this.#openedAt = this.#estimateOpening(address);
+    this.#pastAddresses.add(this.#address);
     this.#address = address;
-    this.#openedAt = now - this.#clickedAt < navigationTime ? this.#clickedAt : now - pageInterval;
+    this.#clickedLink = undefined;
+    this.#refreshedAt = new WeakMap();
     return true;
   }
-}
 
-function listen<E extends Event>(type: string, listener: (event: E) => void): void {
-  window.addEventListener(type, listener as EventListener, { capture: true, passive: true });
-}
+  /** A dialog also changes the address, but the page behind it stays as old as it was. */
+  #estimateOpening(address: string): number {
+    if (this.#visits.isPending) return 0;
 
-function withStorage(use: (storage: Storage) => void): void {
-  try {
-    use(sessionStorage);
-  } catch {
-    // The storage is denied or full, so a reloaded page waits for the user's next input.
+    const followsClick = Date.now() - this.#clickedAt < navigationTime;
+    const followsLink = followsClick && this.#clickedLink === address;
+    const isSamePath = withoutQuery(address) === withoutQuery(this.#address);
+    if (this.#pastAddresses.has(address) && (isSamePath || !followsLink)) return 0;
+    if (isSamePath && !followsLink) return this.#openedAt;
+    return followsClick ? this.#clickedAt : Date.now() - pageInterval;
   }
 }
