@@ -45,6 +45,7 @@ func TestAutoReadSkipsOldAndUnattendedPages(t *testing.T) {
 		header     = readingBell + `<a href="/">Home</a> <a href="/next">Next</a>`
 		openDialog = `history.pushState({}, "", "?photo=1"); document.body.click();`
 		isLive     = element + `?.client?.connection.state.status === "live"`
+		fetches    = `performance.getEntriesByType("resource").filter(({name}) => name === origin + "/")`
 	)
 	turbo := moduleTag("/element-turbo.js")
 	noPrefetch := turbo + `<meta name="turbo-prefetch" content="false">`
@@ -75,10 +76,15 @@ func TestAutoReadSkipsOldAndUnattendedPages(t *testing.T) {
 			p.click("Home")
 			p.await(`document.documentElement.hasAttribute("data-turbo-preview")`)
 		}},
-		"prefetch": {head: turbo + `<meta name="turbo-prefetch-cache-time" content="600000">`, after: goHome, before: func(p *tab) {
+		"prefetch": {head: turbo + `<meta name="turbo-prefetch-cache-time" content="600000">`, after: func(p *tab) {
+			p.evaluate(`document.links[0].click()`)
+			p.await(`location.pathname === "/" && !document.documentElement.ariaBusy`)
+			p.expectValue(fetches+`.length`, "1")
+		}, before: func(p *tab) {
 			leave(p)
-			p.moveTo("Home")
-			p.await(`performance.getEntriesByName(origin + "/", "resource").some((entry) => performance.now() > entry.startTime + 1000)`)
+			// Turbo would discard its copy if a real pointer left the link.
+			p.evaluate(`document.links[0].dispatchEvent(new MouseEvent("mouseenter"))`)
+			p.await(fetches + `.some((entry) => performance.now() > entry.startTime + 1000)`)
 		}},
 		"script opens another page": {before: leave, after: loadUnattended},
 		"script without a referrer": {head: `<meta name="referrer" content="no-referrer">`, after: loadUnattended},
