@@ -76,14 +76,19 @@ func (ln *Listener) Open(w http.ResponseWriter, r *http.Request, p Protocol, sta
 // nil.
 func (ln *Listener) takeOver(w http.ResponseWriter, r *http.Request, check func(from fair.Address) error, begin func(*loop, *conn)) error {
 	o, err := ln.checkClient(r)
+	isMoved := false
+	defer func() { // Hijack may panic to abort the request.
+		if !isMoved {
+			ln.g.limiter.Uncount(&o)
+		}
+	}()
+
 	if err == nil {
 		err = check(cmp.Or(o.client, fair.AddressOf(requestPeer(r))))
 	}
 	if err == nil {
 		err = ln.moveToLoop(w, o, begin)
-	}
-	if err != nil {
-		ln.g.limiter.Uncount(&o)
+		isMoved = err == nil
 	}
 	if refusal := (*Refusal)(nil); errors.As(err, &refusal) {
 		ln.g.Stats.Closed[refusal.why].Add(1)
