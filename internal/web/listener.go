@@ -253,6 +253,10 @@ func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) 
 	if !l.isPublicAPI() && !rt.allowsAnyOrigin && l.handleCORS(rt, w, r) {
 		return
 	}
+	if rt.isStream && l.isReboundPage(r) {
+		l.sendError(w, r, errHostNotAllowed)
+		return
+	}
 	c := l.identifyCaller(r)
 	if err := l.checkAccess(c, rt.access); err != nil {
 		l.sendError(w, r, err)

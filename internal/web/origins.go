@@ -57,3 +57,13 @@ func (l *listener) isDNSRebinding(r *http.Request) bool {
 	site := url.URL{Scheme: "http", Host: r.Host}
 	return cmp.Or(site.Port(), "80") == strconv.Itoa(at.Port) && !l.cfg.Settings().Pages.Allow(site.String(), trust.FromContext(r.Context()))
 }
+
+// isReboundPage reports whether r comes from a web page that uses DNS rebinding, and lacks the
+// header Origin by which the gateway would refuse it. Programs may subscribe under any host name.
+func (l *listener) isReboundPage(r *http.Request) bool {
+	if r.Header.Get("Origin") != "" || !l.isDNSRebinding(r) {
+		return false
+	}
+	_, isPage := pageOrigin(r)
+	return isPage
+}

@@ -158,3 +158,22 @@ func TestDeliveryToPagesWithSeveralKeysLeavesNoGarbage(t *testing.T) {
 		t.Errorf("a delivery of %d bytes allocates %d", size, each)
 	}
 }
+
+// After DNS rebinding, a page has the node's origin, so its GET requests have no header Origin.
+func TestReboundPageCannotSubscribe(t *testing.T) {
+	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
+		host := strings.Replace(n.Public[0], "127.0.0.1", "other.example", 1)
+		status := func(path, host, agent string) int {
+			request := fmt.Sprintf("GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: %s\r\n\r\n", path, host, agent)
+			return sendInPieces(t, n.DialPublic(), request).StatusCode
+		}
+		for _, path := range []string{"/v1/sub/a", "/v1/sub?key=a", "/connection/sse", "/v1/stream/a"} {
+			if got := status(path, host, "Mozilla/5.0"); got != http.StatusForbidden {
+				t.Errorf("a rebound page gets %d for %s, want 403", got, path)
+			}
+		}
+		if program, page := status("/v1/sub/a", host, "curl"), status("/v1/sub/a", n.Public[0], "Mozilla/5.0"); program != 200 || page != 200 {
+			t.Errorf("a program gets %d, and a local page %d, want 200", program, page)
+		}
+	})
+}
