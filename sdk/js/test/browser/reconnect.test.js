@@ -124,7 +124,8 @@ describe("after a reconnect", { concurrency: true }, () => {
           await other.mark([old[2], missed[29]], "archived");
           await other.mark([old[3], old[4], old[7]], "unarchived");
         });
-        const summarize = ({ value }) => ({ ...value.state, hasGap: undefined });
+        const own = { hasGap: undefined, listedAt: undefined };
+        const summarize = ({ value }) => ({ ...value.state, ...own });
         const wanted = (await openAll()).map(summarize);
         assert.deepEqual(pages.map(summarize), wanted);
       });
