@@ -22,7 +22,7 @@ var (
 	http2Baseline    = flag.String("http2-baseline", "", "serve the baseline of that measurement at this address")
 )
 
-// TestHTTP2Costs prints the figures of bench/README.md, and has no targets. The node
+// TestHTTP2Costs prints the memory and CPU time of subscribers, and has no targets. The node
 // and the baseline take turns, so that both meet the same load of the machine.
 func TestHTTP2Costs(t *testing.T) {
 	if *http2Baseline != "" {
