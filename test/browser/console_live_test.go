@@ -12,9 +12,12 @@ func TestConsoleShowsLivePages(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		a := startYourApp(t, "", nil)
 		a.write("short_lived.py", strings.Replace(a.read("live.py"), "now + 600", "now + 5", 1))
-		a.eval(`app.jinja_env.globals.update(live_token=__import__("short_lived").live_token)`)
 		a.expectComments(b.browse(t, a.url+"/login/ada"))
 		a.checkWhy()
+
+		// This request stands for a page that has not renewed its token in time. It ends with the token.
+		token := a.eval(`__import__("short_lived").live_token(42, "team:7")`)
+		testkit.DoHTTP(t, "POST", a.node.PublicURL("/v1/live"), `{"subscriptions":[{"token":"`+token+`","keys":["team:7"]}]}`)
 		testkit.Eventually(t, "a token expires", func() bool {
 			return strings.Contains(testkit.DoHTTP(t, "GET", a.node.AdminURL("/v1/keys/team:7/connections"), "").Body, "token_refused")
 		})

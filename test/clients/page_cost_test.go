@@ -55,6 +55,20 @@ func TestPagesGetTheSameResponsesWithoutNetHTTP(t *testing.T) {
 		return fmt.Sprintln(r.Proto, r.Status, r.Header, string(body))
 	}
 
+	// A new connection for the metrics would count as a handover, and the shared client may open
+	// one at any time. So this test has its own.
+	client := &http.Client{Transport: &http.Transport{MaxConnsPerHost: 1}}
+	defer client.CloseIdleConnections()
+	countHandovers := func() float64 {
+		response, err := client.Get(node.OpsURL("/metrics"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		text, _ := io.ReadAll(response.Body)
+		return testkit.SeriesValue(t, handedOver, string(text))
+	}
+
 	const get, body = "GET /v1/sub/a HTTP/1.1\r\nHost: node\r\n", `{"subscriptions":[{"keys":["a","b"]}]}`
 	long := body + strings.Repeat(" ", 10<<10)
 	for _, tt := range []struct {
@@ -79,12 +93,11 @@ func TestPagesGetTheSameResponsesWithoutNetHTTP(t *testing.T) {
 		{1, []string{"GET /v1/sub/a HTTP/1.1\r\nHost: a/b\r\n\r\n"}},
 		{1, []string{"GET /v1/sub/a HTTP/1.1\r\n\r\n"}},
 	} {
-		first, before := node.MetricValue(handedOver), node.MetricValue(handedOver)
+		before := countHandovers()
 		if got, want := describe(node, tt.pieces), describe(reference, tt.pieces); got != want {
 			t.Errorf("%.200q gets\n%swant\n%s", tt.pieces, got, want)
 		}
-		byMetrics := before - first
-		if got := node.MetricValue(handedOver) - before - byMetrics; got != tt.handovers {
+		if got := countHandovers() - before; got != tt.handovers {
 			t.Errorf("%.200q has gone to net/http %v times, want %v", tt.pieces, got, tt.handovers)
 		}
 	}
