@@ -126,9 +126,7 @@ func TestLiveElementsShareAConnectionAndARefresh(t *testing.T) {
 		s := startLiveSite(t, liveBackend{body: body})
 		p := s.open(b)
 		if isOld {
-			n := s.node.Load()
-			n.Kill()
-			s.node.Store(testkit.StartNodeWith(t, n.Dir, []string{server.Release(t, "0.10.0")}, s.flags...))
+			s.install(server.Release(t, "0.10.0"))
 			s.replace("first", "first.")
 			p.awaitLiveText("#r0 p", "first.")
 			s.awaitStreams(p, 3)

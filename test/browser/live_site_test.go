@@ -65,9 +65,15 @@ func liveLibraries() map[string]string {
 
 func startLiveSite(t *testing.T, backend liveBackend) *liveSite {
 	t.Helper()
+	return startLiveSiteWith(t, testkit.BinaryPath(), backend)
+}
+
+// startLiveSiteWith is like startLiveSite, but the first node and the script are those of a program.
+func startLiveSiteWith(t *testing.T, program string, backend liveBackend) *liveSite {
+	t.Helper()
 	needSDKProject(t)
 	s := &liveSite{t: t, backend: backend, mux: http.NewServeMux(), flags: sdkFlags(t, sdkSecret)}
-	s.node.Store(testkit.StartNode(t, s.flags...))
+	s.node.Store(testkit.StartNodeWith(t, t.TempDir(), []string{program}, s.flags...))
 
 	for prefix, folder := range map[string]string{"/test/": "testdata/live", "/npm/": sdkProject + "/node_modules"} {
 		s.mux.Handle(prefix, http.StripPrefix(prefix, http.FileServer(http.Dir(folder))))
@@ -181,6 +187,13 @@ func (s *liveSite) preview(html string) {
 }
 
 func (s *liveSite) restart() { s.node.Store(s.node.Load().Restart(s.flags...)) }
+
+// install replaces the node with one of another program, and keeps its data.
+func (s *liveSite) install(program string) {
+	n := s.node.Load()
+	n.Kill()
+	s.node.Store(testkit.StartNodeWith(s.t, n.Dir, []string{program}, s.flags...))
+}
 
 // pause returns a function at which requests wait, and functions that await and release them.
 func (s *liveSite) pause() (wait, await, release func()) {
