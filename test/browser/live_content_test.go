@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -193,21 +194,33 @@ func TestLiveWidgetsSurviveWithoutTheCache(t *testing.T) {
 	})
 }
 
-func TestLiveFormStaysLockedAfterAnErrorWithStatus200(t *testing.T) {
+func TestLiveFormStaysLockedAfterEachErrorOfHtmx(t *testing.T) {
 	libraries := liveLibraries()
 	delete(libraries, "plain")
 	delete(libraries, "Turbo")
 	forEachCase(t, libraries, func(t *testing.T, b *browser, library string) {
-		const form = `<form hx-post="/save" hx-target="#error"><div id="error"></div><input type="hidden" name="version" value="first"><input name="text"><button>Save</button></form>`
-		s := startLiveSite(t, liveBackend{head: library, body: region("", firstState+form)})
-		s.mux.HandleFunc("/save", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<b>Too long</b>") })
+		const form = `<form hx-post="/save" hx-target="#error"><div id="error"></div><input type="hidden" name="version" value="0."><input name="text"><button>Save</button></form>`
+		const countEnds = `<script>ends = 0; for (const type of ["htmx:afterRequest", "htmx:finally:request"]) addEventListener(type, () => ends++)</script>`
+		s := startLiveSite(t, liveBackend{head: library + countEnds, body: region("", "<p>0.</p>"+form)})
+		var step atomic.Int32
+		responses := []func(http.ResponseWriter){
+			func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
+			func(w http.ResponseWriter) { w.WriteHeader(http.StatusInternalServerError) },
+			func(w http.ResponseWriter) { io.WriteString(w, "<b>Too long</b>") },
+		}
+		s.mux.HandleFunc("/save", func(w http.ResponseWriter, _ *http.Request) { responses[step.Load()](w) })
 		p := s.open(b)
 		p.fill("[name=text]", "draft")
-		p.click("Save")
+
+		for i := range responses {
+			step.Store(int32(i))
+			p.click("Save")
+			p.await(fmt.Sprint("ends > ", i))
+			s.change(fmt.Sprint(i, "."), fmt.Sprint(i+1, "."))
+			p.awaitLiveText("p", fmt.Sprint(i+1, "."))
+			p.expectValue(`String([...new FormData($("form")).values()])`, "0.,draft")
+		}
 		p.awaitText("b", "Too long")
-		s.change("first", "second")
-		p.awaitLiveText("p, b", "second|Too long")
-		p.expectValue(`$("[name=version]").value`, "first")
 	})
 }
 
@@ -315,17 +328,25 @@ func TestLiveNoticeSaysThatHtmxCannotSetUpAnElement(t *testing.T) {
 
 // A refresh would stop the page, which already shows the change that the older signal reports.
 func TestLivePageFromAPostIgnoresOlderSignals(t *testing.T) {
-	forEachBrowser(t, func(t *testing.T, b *browser) {
+	forEachCase(t, map[string]bool{"exact token": true, "token with whole seconds": false}, func(t *testing.T, b *browser, isExact bool) {
 		s := startLiveSite(t, liveBackend{body: `<form method="post" action="/save"><button>Send</button></form>`})
 		position := s.node.Load().PushID(liveKey, "{}", "") // Without it, the page gets a gap notice.
 		older := s.node.Load().PushID(liveKey, "{}", "")
-		s.mux.HandleFunc("POST /save", func(w http.ResponseWriter, r *http.Request) {
-			s.servePage(w, r, liveBackend{
-				head:   `<script>{ const { parse } = JSON; JSON.parse = (text) => { probe.events += text; return parse(text) } }</script>`,
-				body:   region(`after="`+position+`"`, firstState),
-				claims: jwt.MapClaims{"iat": float64(time.Now().UnixMilli()) / 1000},
-			})
-		})
+
+		// The page is rendered so soon after the signal that only milliseconds show their order.
+		renderedAt := time.Now().Add(time.Millisecond)
+		response := liveBackend{
+			head:   `<script>{ const { parse } = JSON; JSON.parse = (text) => { probe.events += text; return parse(text) } }</script>`,
+			body:   region(`after="`+position+`"`, firstState),
+			claims: jwt.MapClaims{"iat": float64(renderedAt.UnixMilli()) / 1000},
+		}
+		if !isExact {
+			const setClock = `<script>Date.now = () => %d.5 + performance.now() - performance.getEntriesByType("navigation")[0].requestStart</script>`
+			response.head += fmt.Sprintf(setClock, renderedAt.UnixMilli())
+			response.claims["iat"] = renderedAt.Unix()
+		}
+		s.mux.HandleFunc("POST /save", func(w http.ResponseWriter, r *http.Request) { s.servePage(w, r, response) })
+
 		p := b.browse(t, s.url)
 		p.click("Send")
 		p.await(fmt.Sprintf(`probe.events?.includes(%q)`, older))

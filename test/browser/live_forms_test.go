@@ -219,3 +219,26 @@ func TestLivePageTakesNoLaterChangeForARefusal(t *testing.T) {
 		p.awaitLive(`!$("b") && !$("input").checked && !$("[stale]")`)
 	})
 }
+
+// A form without fields, such as a button that closes a ticket, has no input that could be refused.
+func TestLivePageKeepsNoErrorOfAFormWithoutFields(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		s := startLiveSite(t, liveBackend{body: region("", firstState+`<form method="post" action="/save"><button>Send</button></form>`)})
+		const badge = `<b class="badge-danger">Overdue</b>`
+		s.mux.HandleFunc("POST /save", func(w http.ResponseWriter, r *http.Request) {
+			s.replace("<form", badge+"<form")
+			http.Redirect(w, r, "/", http.StatusSeeOther)
+		})
+		// The page gets its first rendering only when it becomes visible.
+		s.set(func(b *liveBackend) { b.head = recorderTag + `<script>probe.hide(true)</script>` })
+		p := b.browse(t, s.url)
+		p.click("Send")
+		p.await(`$("b") && $("#live").shadowRoot`)
+
+		s.replace(badge, "")
+		s.change("first", "second")
+		p.evaluate(`probe.hide(false)`)
+		p.awaitLive(`$("p").textContent === "second"`)
+		p.expectValue(`!$("b") && !$("[stale]")`, "true")
+	})
+}

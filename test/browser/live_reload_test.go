@@ -187,6 +187,24 @@ func TestLiveReloadLeavesTimeToReadAFlashMessage(t *testing.T) {
 	})
 }
 
+// Many layouts have an empty place for flash messages. A message that outlasts a reload is no flash.
+func TestLiveReloadWaitsForNoOtherIgnoredElement(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		s := startReloadSite(t, `<div data-gopush-ignore> </div>`)
+		// The page's clock stands still, so a pause would never end.
+		s.set(func(b *liveBackend) { b.head += `<script>performance.now = () => 5000</script>` })
+		p := b.browse(t, s.url)
+		s.replace("> </div>", ">Welcome</div>")
+
+		for row := 1; row <= 2; row++ {
+			p.await(hasLoaded)
+			s.addRow(row)
+			s.signal()
+			p.await(fmt.Sprintf(`$("#row-%d").textContent === "ready"`, row))
+		}
+	})
+}
+
 func TestLiveReloadGivesNoClickToAnotherRecord(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := startReloadSite(t, "")
