@@ -173,6 +173,8 @@ func (m *liveModel) silenceBackend() {
 
 // dropCard lets a script move a card. If the backend refuses that, the card must return.
 func (m *liveModel) dropCard(isAccepted bool) {
+	// Two drops of one card without a refresh between them would only sort its list, and that order stays.
+	m.check()
 	name := m.page.evaluate(fmt.Sprintf("model.moveCard(%d)", m.random.IntN(1000)))
 	for i, r := range m.records {
 		if isAccepted && r.hasName(name) {
@@ -181,8 +183,6 @@ func (m *liveModel) dropCard(isAccepted bool) {
 	}
 	m.commit()
 	m.signal()
-	// In a cached copy of the page, the element cannot tell a moved card from a further row.
-	m.page.awaitLiveText("#count", fmt.Sprint(m.version))
 }
 
 func (m *liveModel) failBackend() {
@@ -298,6 +298,9 @@ func (m *liveModel) check() {
 	compare := `model.compare(` + quoteJS(m.current().body) + `)`
 	if !m.page.pollLive(5*time.Second, "!"+compare) {
 		m.fail(m.page.evaluate(compare))
+	}
+	if problem := m.page.evaluate(`model.findLateRequest()`); problem != "" {
+		m.fail(problem)
 	}
 }
 

@@ -18,6 +18,7 @@ const filled = new Set();
 const formatted = new Map(); // the moment that a script has formatted, by the record's name
 let focused;
 let place = "";
+let isTipMoved = false;
 /** The inline edit that is open: the note's ID, its title at that time, and the user's text. */
 let edit;
 
@@ -25,6 +26,7 @@ function forget() {
   for (const state of [drafts, widgets, filled, formatted]) state.clear();
   focused = undefined;
   place = "";
+  isTipMoved = false;
 }
 
 // Without a library, the app's own script loads and sends the form of an inline edit.
@@ -83,6 +85,7 @@ window.model = {
   /** Moves the tip out of its region, as libraries do with dialogs. */
   moveTip() {
     document.body.append($("#tip"));
+    isTipMoved = true;
   },
 
   /** Moves a card to the other column, as after a drop, and returns its name. */
@@ -143,6 +146,13 @@ window.model = {
     setTimeout(() => $("a").click());
   },
 
+  /** Returns which request the page has delayed for longer than its longest back-off, or "". */
+  findLateRequest() {
+    const limits = { refresh: 31_000, subscription: 6000 };
+    const [kind, pause] = Object.entries(probe.longestPauses).find(([kind, pause]) => pause > limits[kind]) ?? [];
+    return kind ? `the page has paused for ${pause.toFixed()} ms before a ${kind}, want at most ${limits[kind]}` : "";
+  },
+
   /** Returns how the page differs from a fresh rendering, or "" if it is right. */
   compare(html) {
     const fresh = parse(html);
@@ -163,6 +173,7 @@ function compareWork() {
   }
   if (drafts.has(focused) && document.activeElement.value !== focused) return "the focus is lost";
   if ($("[name=place]").value !== place) return `the place is "${$("[name=place]").value}", want "${place}"`;
+  if (isTipMoved && !$("body > #tip")) return "the tip has returned to its region";
   if (edit && $(`#${edit.id} [name=title]:focus`)?.value !== edit.text) return "the inline edit is lost";
 }
 

@@ -108,8 +108,16 @@ let isRetrying = false;
 
 const noteInput = () => (lastInputAt = performance.now());
 
+// The delay leaves out the pauses after a failure, so the pause before each request is measured too.
+probe.longestPauses = { refresh: 0, subscription: 0 };
+
+function noteRequest(kind) {
+  probe.longestPauses[kind] = Math.max(probe.longestPauses[kind], performance.now() - lastInputAt);
+}
+
 probe.resetDelay = () => {
   probe.longestDelay = 0;
+  probe.longestPauses = { refresh: 0, subscription: 0 };
   noteInput();
 };
 addEventListener("pageshow", probe.resetDelay);
@@ -131,6 +139,7 @@ async function awaitInput(promise) {
 }
 
 async function fetchRefresh(url, options) {
+  noteRequest("refresh");
   probe.refreshes++;
   probe.pending++;
   try {
@@ -144,12 +153,14 @@ async function fetchRefresh(url, options) {
     throw error;
   } finally {
     probe.pending--;
+    if (isRetrying) noteInput();
   }
 }
 
 window.fetch = async (url, options) => {
   if (options?.headers?.["Gopush-Refresh"]) return fetchRefresh(url, options);
 
+  if (url instanceof Request) noteRequest("subscription"); // Only the element passes a Request.
   const response = await awaitInput(real.fetch(url, options));
   isRetrying ||= [400, 401, 403].includes(response.status); // The node has refused a token.
   return response;
