@@ -73,7 +73,8 @@ func (d *draw) tryEach(ctx context.Context, t test) error {
 	return parallel.Each(len(suspects), d.jobs, func(i int) error { return d.tryAlone(ctx, t, suspects[i]) })
 }
 
-// tryAlone records that t finds c if t fails twice without c. One failure could be chance.
+// tryAlone records that t finds c if t fails twice without c, and then passes with it. One failure
+// could be chance, and two could come from the load of the runs beside them.
 func (d *draw) tryAlone(ctx context.Context, t test, c condition) error {
 	for range 2 {
 		removed := d.survivors([]condition{c})
@@ -84,6 +85,14 @@ func (d *draw) tryAlone(ctx context.Context, t test, c condition) error {
 		if err != nil || o.failed == nil {
 			return err
 		}
+	}
+	control, err := d.run(ctx, t, nil)
+	if err != nil {
+		return err
+	}
+	if control.failed != nil {
+		d.printf("%v does not count for %v, because it then FAILS ON THE UNCHANGED CODE too.\n", t, c)
+		return nil
 	}
 
 	d.mu.Lock()

@@ -28,13 +28,14 @@ const elementFolder = "sdk/js/src/live"
 // first, because it finds the most for its time.
 var elementSuites = []suite{
 	{pkg: "test/browser", pattern: "^TestLiveMorphs$", isSlow: true, reach: []string{elementFolder, nodePackage}},
-	{pkg: "internal/protocol/sse", pattern: "^TestCrowd", isSlow: true, reach: []string{elementFolder}},
-	{pkg: "test/browser", pattern: "^TestLive", isSlow: true, reach: []string{elementFolder, nodePackage}},
+	{pkg: "internal/protocol/sse", pattern: "LeavesTheBackendTime|^TestBackendRecovers|^TestFewSignalled", isSlow: true, reach: []string{elementFolder}},
+	{pkg: "test/backends", pattern: "^TestLivePage", isSlow: true, reach: []string{elementFolder, nodePackage}},
+	{pkg: "test/browser", pattern: "^TestLive|^TestAutoReadWaitsForLiveRegion$", isSlow: true, reach: []string{elementFolder, nodePackage}},
 }
 
 // mirroredFolders are real folders in a mirror, because their files refer to the element with
 // relative paths.
-var mirroredFolders = []string{elementFolder, "sdk/js/test/live", "test/browser", "internal/protocol/sse"}
+var mirroredFolders = []string{elementFolder, "sdk/js/test/live", "test/backends", "test/browser", "internal/protocol/sse"}
 
 // findElementConditions returns the conditions of the element. It needs Node.js, and the
 // dependencies of sdk/js.

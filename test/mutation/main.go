@@ -55,7 +55,7 @@ func main() {
 	}
 }
 
-func run(o *options) error {
+func run(o *options) (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 
@@ -77,7 +77,12 @@ func run(o *options) error {
 		out: os.Stdout, foundBy: map[condition]test{}, isReached: map[condition]bool{},
 	}
 	d.printf("The seed %d draws %d of %d conditions.\n", o.seed, len(d.conditions), len(b.conditions))
-	defer d.report()
+	defer func() {
+		d.report()
+		if err != nil {
+			d.printf("THE DRAW IS INCOMPLETE, so the remaining tests may still find the others.\n")
+		}
+	}()
 
 	for _, s := range suites {
 		if !o.packages.MatchString(s.String()) || !slices.ContainsFunc(d.survivors(d.conditions), s.canReach) {

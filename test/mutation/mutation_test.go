@@ -44,7 +44,7 @@ func f() {
 func TestOnlyARepeatedFailureWithoutOneConditionCounts(t *testing.T) {
 	all := []condition{{number: 0}, {number: 1}}
 	whole, part := test{name: "Test"}, test{name: "Test/part"}
-	runs := 0
+	runs, busyRuns := 0, 0
 	for name, tt := range map[string]struct {
 		fails func(t test, removed []condition) bool
 		want  []condition
@@ -54,6 +54,7 @@ func TestOnlyARepeatedFailureWithoutOneConditionCounts(t *testing.T) {
 		"needs one of both":  {func(_ test, r []condition) bool { return len(r) == 2 }, all},
 		"always fails":       {func(test, []condition) bool { return true }, all},
 		"fails by chance":    {func(test, []condition) bool { runs++; return runs%2 == 1 }, all},
+		"fails under load":   {func(test, []condition) bool { busyRuns++; return busyRuns != 2 }, all},
 	} {
 		d := &draw{conditions: all, jobs: 1, out: io.Discard, foundBy: map[condition]test{}, isReached: map[condition]bool{}}
 		d.run = func(_ context.Context, t test, removed []condition) (outcome, error) {
