@@ -55,6 +55,7 @@ contents:
   - {dst: /usr/share/doc/gopush/docs, type: dir}
   - {dst: /usr/share/doc/gopush/docs/start, type: dir}
   - {dst: /usr/share/doc/gopush/docs/start/receive, type: dir}
+  - {dst: /usr/share/doc/gopush/docs/frameworks, type: dir}
   - {dst: /usr/share/doc/gopush/docs/recipes, type: dir}
   - {dst: /usr/share/doc/gopush/docs/features, type: dir}
   - {dst: /usr/share/doc/gopush/docs/operate, type: dir}
