@@ -81,7 +81,7 @@ func TestLiveReloadNeedsANewSignal(t *testing.T) {
 
 		p.evaluate(`window.isOld = true`)
 		s.signal()
-		p.awaitLive(`!window.isOld`)
+		p.awaitLive(`!window.isOld && $("#live").shadowRoot`)
 		p.evaluate(`probe.skip(60_000).then(() => $("#live").refresh())`)
 		p.awaitStale("scripts", "no signal")
 		s.expectLoads(2)
