@@ -36,6 +36,11 @@ func TestLiveClickOnAnotherRecordIsIgnored(t *testing.T) {
 			p.evaluate(`clock += 501`)
 			click(p)
 		}, "2"},
+		"later click, just after a refresh that moves nothing": {refresh(second + first), func(p *tab) {
+			p.evaluate(`clock += 400; $("#live").refresh(); new Promise((resolve) => addEventListener("gopush-refresh", () => resolve(0)))`)
+			p.evaluate(`clock += 101`)
+			click(p)
+		}, "2"},
 		"pointer that jumps": {refresh(second + first), func(p *tab) {
 			p.moveTo("Close 1")
 			p.click("Close 2")

@@ -156,6 +156,7 @@ func TestLiveFormKeepsAChoiceFromAPopUp(t *testing.T) {
 		s.change("first", "second")
 		p.awaitStale("editing", `A change of <input name="due"> waits. The backend has changed it, and so has the user.`)
 		p.expectValue(`String([...new FormData($("form")).values()])`, "first,May")
+		p.expectValue(`probe.linkedNode === $("[name=due]")`, "true")
 	})
 }
 

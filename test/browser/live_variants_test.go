@@ -1,7 +1,9 @@
 package browser
 
 import (
+	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -36,6 +38,45 @@ func TestLivePageStaysLiveAfterASearch(t *testing.T) {
 		s.change("first", "second")
 		p.awaitLive(`$("p").textContent === "second" && !$("[stale]")`)
 		p.expectNoErrors()
+	})
+}
+
+// The page's URL does not render these results, so a refresh must not take them for its own.
+func TestLivePageKeepsTheResultsOfASearchInPlace(t *testing.T) {
+	libraries := liveLibraries()
+	delete(libraries, "plain")
+	forEachCase(t, libraries, func(t *testing.T, b *browser, library string) {
+		const form = `<form action="/search" data-turbo-frame="results" hx-get="/search" hx-target="#results" hx-select="b" hx-push-url="false">` +
+			`<input name="q"><button>Search</button></form><turbo-frame id="results"></turbo-frame>`
+		s := startLiveSite(t, liveBackend{head: library, body: region("", firstState+form)})
+		s.mux.HandleFunc("/search", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/html")
+			io.WriteString(w, `<turbo-frame id="results"><b>Found</b></turbo-frame>`)
+		})
+		p := s.open(b)
+		p.fill("input", "word")
+		p.click("Search")
+		p.await(`$("b") && ` + hasSettled)
+
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+		p.expectValue(`$("b")?.textContent + $("input").value`, "Foundword")
+	})
+}
+
+// Only the page's own URL can show that a deploy has changed its assets.
+func TestLiveSourceMayHaveOtherAssets(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		const asset = `<link rel="stylesheet" data-turbo-track="reload" href="data:text/css,page">`
+		s := startLiveSite(t, liveBackend{head: asset, body: region(`src="/part"`, firstState)})
+		s.mux.HandleFunc("/part", func(w http.ResponseWriter, r *http.Request) {
+			part := s.current()
+			part.head = strings.Replace(asset, "page", "part", 1)
+			s.servePage(w, r, part)
+		})
+		p := b.browse(t, s.url)
+		s.change("first", "second")
+		p.awaitLive(`$("p").textContent === "second" && !$("[stale]")`)
 	})
 }
 

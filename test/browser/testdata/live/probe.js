@@ -10,7 +10,10 @@ const real = {
 };
 
 window.$ = (selector) => document.querySelector(selector);
-console.warn = (...parts) => probe.warnings.push(parts[1] ?? parts[0]);
+console.warn = (...parts) => {
+  probe.warnings.push(parts[1] ?? parts[0]);
+  probe.linkedNode = parts[2];
+};
 addEventListener("securitypolicyviolation", (event) => probe.violations.push(event.violatedDirective));
 
 addEventListener("gopush-before-refresh", () => probe.renderings++);

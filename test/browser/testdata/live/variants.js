@@ -1,6 +1,7 @@
 // Each of these morph cases tries one rule with all of its variants: each kind of field, each place
 // of a copy, or each order of some siblings.
 
+import { Notice } from "../../../../sdk/js/src/live/notice.js";
 import { $, collect, create, expect, notices, parse, render, root, start, type } from "./stage.js";
 import { choose, hidden, sent } from "./table.js";
 
@@ -71,6 +72,32 @@ export const cases = {
       const result = [collect("gopush-added", () => render(page(2))), notices()];
       copy.remove();
       expect(result, ",editing");
+    }
+  },
+  "new signature in each kind of source"() {
+    for (const tag of ["img", "iframe", "audio", "video"]) {
+      const page = (n) => `<${tag} src="data:,file?${n}"></${tag}>`;
+      start(page(1));
+      render(page(2));
+      expect([$(tag).getAttribute("src"), notices()], "data:,file?2,");
+    }
+  },
+  "outage of each kind is reported only if it lasts"() {
+    const real = { setTimeout, warn: console.warn };
+    for (const reason of ["offline", "backend"]) {
+      for (const lasts of [true, false]) {
+        start("");
+        const [notice, timers, warnings] = [new Notice(root), [], []];
+        window.setTimeout = (callback) => timers.push(callback);
+        console.warn = (...parts) => warnings.push(parts);
+        notice.report(reason, "cause");
+        if (!lasts) notice.clear(reason);
+        timers.forEach((callback) => callback());
+        window.setTimeout = real.setTimeout;
+        console.warn = real.warn;
+        notice.close();
+        expect([warnings.length, root.getAttribute("stale")], lasts ? `1,${reason}` : "0,");
+      }
     }
   },
   "equal rendering changes nothing"() {
