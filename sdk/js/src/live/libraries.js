@@ -1,5 +1,6 @@
 // This file has all that the element knows about Turbo 8 and htmx 2 and 4.
 
+import { baselineAttribute } from "./baseline.js";
 import {
   contains,
   emit,
@@ -188,6 +189,7 @@ export class Libraries {
     });
     // The swaps of one response happen together, but each has its own event.
     listen("htmx:before:settle", () => queueMicrotask(() => this.#endInserting()));
+    listen("htmx:before:settle", ({ detail }) => keepBaselineNames(detail));
     listen("htmx:finally:request", ({ detail: { ctx } }) => {
       const save = saves.get(ctx);
       if (save) this.#endRequest(ctx, ctx.response?.status, save);
@@ -242,6 +244,22 @@ export class Libraries {
     const mayBeRefused = form?.isConnected && hasUnsentChanges(form);
     this.#hasInserted = true;
     this.#onInserted(records.filter(({ target }) => !mayBeRefused || !contains(form, target)));
+  }
+}
+
+/**
+ * When htmx 4 settles a new element, it removes each attribute that the response lacks. A region
+ * would then start again, and take all that scripts have added meanwhile for its rendering.
+ * @param {{ newContent?: Node[], settleTasks?: (() => unknown)[] }} swap
+ */
+function keepBaselineNames({ newContent = [], settleTasks }) {
+  if (!settleTasks?.length) return;
+
+  for (const region of newContent.flatMap((node) => findAll(node, "gopush-live"))) {
+    /** @type {string | null} */
+    let name;
+    settleTasks.unshift(() => (name = region.getAttribute(baselineAttribute)));
+    settleTasks.push(() => name && region.setAttribute(baselineAttribute, name));
   }
 }
 
