@@ -35,3 +35,24 @@ for (const [name, morphTime, spread, least, most] of [
     assert.ok(pause >= least && pause <= most, `the page pauses for ${pause} ms`);
   });
 }
+
+test("a page that has left a crowd retries without waiting for a turn", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
+  t.mock.method(performance, "now", () => Date.now());
+  t.mock.method(Math, "random", () => 0.5);
+  const starts = [];
+  const refresh = async () => {
+    starts.push(Date.now());
+    if (starts.length === 1) schedule.request(0);
+    return starts.length === 2 ? { retryAfter: 0 } : { duration: 20 };
+  };
+  const schedule = new Schedule(refresh, () => true, 20);
+
+  schedule.request(40_960);
+  while (starts.length < 3 && Date.now() < 600_000) {
+    t.mock.timers.tick(10);
+    await null;
+  }
+  const pause = starts[2] - starts[1];
+  assert.ok(pause <= 1000, `the page pauses for ${pause} ms`);
+});
