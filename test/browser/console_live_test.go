@@ -16,13 +16,13 @@ func TestConsoleShowsLivePages(t *testing.T) {
 		a.checkWhy()
 
 		// This request stands for a page that has not renewed its token in time. It ends with the token.
-		token := a.eval(`__import__("short_lived").live_token(42, "team:7")`)
-		testkit.DoHTTP(t, "POST", a.node.PublicURL("/v1/live"), `{"subscriptions":[{"token":"`+token+`","keys":["team:7"]}]}`)
+		token := a.eval(`__import__("short_lived").live_token(42, "app")`)
+		testkit.DoHTTP(t, "POST", a.node.PublicURL("/v1/live"), `{"subscriptions":[{"token":"`+token+`","keys":["app"]}]}`)
 		testkit.Eventually(t, "a token expires", func() bool {
-			return strings.Contains(testkit.DoHTTP(t, "GET", a.node.AdminURL("/v1/keys/team:7/connections"), "").Body, "token_refused")
+			return strings.Contains(testkit.DoHTTP(t, "GET", a.node.AdminURL("/v1/keys/app/connections"), "").Body, "token_refused")
 		})
 
-		console := b.openConsoleTab(t, a.node.AdminURL("/#/key/team:7"))
+		console := b.openConsoleTab(t, a.node.AdminURL("/#/key/app"))
 		console.awaitList(".out:not(.warn)", "signal")
 		for _, text := range []string{"Sent to the live pages of", "Live page", "Needed a new token"} {
 			console.awaitText("main", text)
