@@ -174,7 +174,10 @@ function compareWork() {
   if (drafts.has(focused) && document.activeElement.value !== focused) return "the focus is lost";
   if ($("[name=place]").value !== place) return `the place is "${$("[name=place]").value}", want "${place}"`;
   if (isTipMoved && !$("body > #tip")) return "the tip has returned to its region";
-  if (edit && $(`#${edit.id} [name=title]:focus`)?.value !== edit.text) return "the inline edit is lost";
+
+  // In a window that is in the background, Firefox lets no element match :focus.
+  const title = edit && $(`#${edit.id} [name=title]`);
+  if (edit && (title !== document.activeElement || title.value !== edit.text)) return "the inline edit is lost";
 }
 
 function compareRow(row, versions) {
