@@ -93,7 +93,7 @@ func (m *liveModel) sendDuringRefresh() {
 	if form.sentVersion != form.wantVersion {
 		m.fail("the form has sent the version " + form.sentVersion + ", want " + form.wantVersion)
 	}
-	m.page.await(`!$("#count").isLeft && model && ` + hasLoaded)
+	m.page.await(`!$("#count").isLeft && model && ` + hasLoaded + " && " + hasSettled)
 }
 
 func isClosed(c <-chan struct{}) bool {
@@ -145,5 +145,6 @@ func (m *liveModel) editInline(button string) {
 	}
 }
 
-// hasSettled is true when no library is inserting a response.
+// hasSettled is true when no library is inserting a response. When htmx settles, it resets the classes
+// that a script has added since the swap.
 const hasSettled = `!$("[aria-busy], .htmx-request, .htmx-settling, .htmx-added")`

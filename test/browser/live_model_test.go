@@ -227,7 +227,7 @@ func (m *liveModel) navigate() {
 
 	back := []string{"history.back()", `$("[href='/']").click()`}[m.random.IntN(2)]
 	m.page.evaluate("void setTimeout(() => " + back + ")")
-	m.page.await(`$("#count") && model && ` + hasLoaded)
+	m.page.await(`$("#count") && model && ` + hasLoaded + " && " + hasSettled)
 }
 
 func (m *liveModel) insertByScript() {
