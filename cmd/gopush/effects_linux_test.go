@@ -31,16 +31,16 @@ import (
 // An effect is what a flag changes in a transcript, which has a command's requests and output.
 type effect struct {
 	flag string // with its value
-	// want is a regular expression that matches the transcript only with the flag. It must not match
-	// by chance, for example in a port or in a random secret.
+	// want is a regular expression that matches the transcript only with the flag. It must not
+	// match by chance, for example in a port or in a random secret.
 	want string
 	// others has further arguments for both runs. With "<binary", the input is invalid UTF-8. With
 	// ">terminal", the output goes to a terminal.
 	others string
 }
 
-// plainRuns has, for each command, the arguments with which it ends by itself. The address keeps the
-// command away from a node on the default port.
+// plainRuns has, for each command, the arguments with which it ends by itself. The address keeps
+// the command away from a node on the default port.
 var plainRuns = map[string]string{
 	"audit": "--admin=$NODE", "backup": "--admin=$NODE file", "connections": "--admin=$NODE", "keys": "--admin=$NODE",
 	"receipts": "--admin=$NODE k", "top": "--admin=$NODE", "why": "--admin=$NODE k", "token": "--admin=$NODE secret",
@@ -292,8 +292,8 @@ func (s *stage) checkFlag(command, flag string) {
 	}
 
 	got := s.run(line + " " + e.flag)
-	// Success shows that the node has understood the flag. But an error can be the flag's effect, and
-	// two commands also fail if a user has got nothing.
+	// Success shows that the node has understood the flag. But an error can be the flag's effect,
+	// and two commands also fail if a user has got nothing.
 	mayFail := strings.HasPrefix(e.want, "errors: ") || command == "phone test" || command == "why"
 	hasFailed := !mayFail && !strings.Contains(got, "result: <nil>")
 	if hasFailed || !want.MatchString(got) {

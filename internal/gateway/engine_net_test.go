@@ -90,8 +90,8 @@ type halfClosedConn struct{ net.Conn }
 
 func (halfClosedConn) Read([]byte) (int, error) { return 0, io.EOF }
 
-// Nobody reads after the end of the input, so a connection that waited for its peer would stay until
-// its timeout. Unacknowledged output would extend that to 25 seconds.
+// Nobody reads after the end of the input, so a connection that waited for its peer would stay
+// until its timeout. Unacknowledged output would extend that to 25 seconds.
 func TestPeerThatClosesDuringTheLastWriteIsNotAwaited(t *testing.T) {
 	t.Parallel()
 	g, _, ln := newTestGateway(t, EngineNet)

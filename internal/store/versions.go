@@ -75,7 +75,8 @@ func SeriesOf(m *message.Message) string {
 const IDsPerChunk = 32
 
 // SignalIDsFrom returns the lowest ID that a series must keep while m is its current version. That
-// is 0 unless m is a signal. The IDs of signals are kept for the lifetime of m, but at most for a week.
+// is 0 unless m is a signal. The IDs of signals are kept for the lifetime of m, but at most for a
+// week.
 func SignalIDsFrom(m *message.Message) int64 {
 	if !isSignal(m) {
 		return 0
@@ -84,8 +85,8 @@ func SignalIDsFrom(m *message.Message) int64 {
 	return message.IDAt(pushed.Add(-min(m.Expires.Sub(pushed), 7*24*time.Hour)))
 }
 
-// isSignal reports whether m has no content, or is a preview. The manual lets backends push previews
-// under the name "changed", and a preview is never a JSON object.
+// isSignal reports whether m has no content, or is a preview. The manual lets backends push
+// previews under the name "changed", and a preview is never a JSON object.
 func isSignal(m *message.Message) bool {
 	switch string(m.Payload) {
 	case "", "{}", "[]", `""`, "null":

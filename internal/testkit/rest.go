@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// A node is at rest when it has no clients, and its counters know that. A counter that stays up is a
-// leak, which a short test would not notice otherwise. In production, it ends in refused clients.
+// A node is at rest when it has no clients, and its counters know that. A counter that stays up is
+// a leak, which a short test would not notice otherwise. In production, it ends in refused clients.
 var (
 	// connectionGauges fall as soon as a connection has closed.
 	connectionGauges = []string{
@@ -107,8 +107,8 @@ func recordConns(transport *http.Transport) *recordingTransport {
 	return r
 }
 
-// closeDefaultClient closes the connections of http.DefaultClient to n. It does nothing in a package
-// that does not call Main.
+// closeDefaultClient closes the connections of http.DefaultClient to n. It does nothing in a
+// package that does not call Main.
 func (n *Node) closeDefaultClient() {
 	r, ok := http.DefaultClient.Transport.(*recordingTransport)
 	if !ok {

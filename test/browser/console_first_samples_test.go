@@ -24,7 +24,8 @@ import (
 const (
 	// firstSamples is the title of the first panel with code samples.
 	firstSamples = "Add it to your app"
-	// awkwardKey needs quoting in HTML, in a shell and in a URL, and has more bytes than characters.
+	// awkwardKey needs quoting in HTML, in a shell and in a URL, and has more bytes than
+	// characters.
 	awkwardKey = `it's "ä" --> $HOME/%41`
 )
 

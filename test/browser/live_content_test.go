@@ -358,7 +358,8 @@ func TestLivePageFromAPostIgnoresOlderSignals(t *testing.T) {
 			claims: jwt.MapClaims{"iat": float64(renderedAt.UnixMilli()) / 1000},
 		}
 		if !isExact {
-			// The event stops the probe's clock, which must not advance while the element reads the date.
+			// The event stops the probe's clock, which must not advance while the element reads the
+			// date.
 			const setClock = `<script>dispatchEvent(new Event("DOMContentLoaded"));
 				Date.now = () => %d.5 + performance.now() - performance.getEntriesByType("navigation")[0].requestStart</script>`
 			response.head += fmt.Sprintf(setClock, renderedAt.UnixMilli())

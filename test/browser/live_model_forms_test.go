@@ -74,8 +74,8 @@ func (m *liveModel) renderEditForm(id int) string {
 		id, m.titles[id].Load())
 }
 
-// sendDuringRefresh sends a form whose response is a new page. A refresh at that time would take the
-// flash message for that page, so the refresh in progress must end, and no other may begin.
+// sendDuringRefresh sends a form whose response is a new page. A refresh at that time would take
+// the flash message for that page, so the refresh in progress must end, and no other may begin.
 func (m *liveModel) sendDuringRefresh() {
 	release := m.holdRefresh()
 	defer release()
@@ -145,6 +145,6 @@ func (m *liveModel) editInline(button string) {
 	}
 }
 
-// hasSettled is true when no library is inserting a response. When htmx settles, it resets the classes
-// that a script has added since the swap.
+// hasSettled is true when no library is inserting a response. When htmx settles, it resets the
+// classes that a script has added since the swap.
 const hasSettled = `!$("[aria-busy], .htmx-request, .htmx-settling, .htmx-added")`

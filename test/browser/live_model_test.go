@@ -152,8 +152,8 @@ func (m *liveModel) holdRefresh() (release func()) {
 	return release
 }
 
-// silenceBackend lets the backend accept refreshes, but not answer them. The page must give each one
-// up, show the notice, and try again.
+// silenceBackend lets the backend accept refreshes, but not answer them. The page must give each
+// one up, show the notice, and try again.
 func (m *liveModel) silenceBackend() {
 	defer m.holdRefresh()()
 	m.mutate()
@@ -173,7 +173,8 @@ func (m *liveModel) silenceBackend() {
 
 // dropCard lets a script move a card. If the backend refuses that, the card must return.
 func (m *liveModel) dropCard(isAccepted bool) {
-	// Two drops of one card without a refresh between them would only sort its list, and that order stays.
+	// Two drops of one card without a refresh between them would only sort its list, and that order
+	// stays.
 	m.check()
 	name := m.page.evaluate(fmt.Sprintf("model.moveCard(%d)", m.random.IntN(1000)))
 	for i, r := range m.records {

@@ -187,7 +187,8 @@ func TestLiveReloadLeavesTimeToReadAFlashMessage(t *testing.T) {
 	})
 }
 
-// Many layouts have an empty place for flash messages. A message that outlasts a reload is no flash.
+// Many layouts have an empty place for flash messages. A message that outlasts a reload is no
+// flash.
 func TestLiveReloadWaitsForNoOtherIgnoredElement(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := startReloadSite(t, `<div data-gopush-ignore> </div>`)
@@ -211,7 +212,8 @@ func TestLiveReloadGivesNoClickToAnotherRecord(t *testing.T) {
 		p := s.open(b)
 		p.moveTo("ready")
 
-		// The clock of the reloaded page stands still, so that a busy machine does not click too late.
+		// The clock of the reloaded page stands still, so that a busy machine does not click too
+		// late.
 		s.set(func(b *liveBackend) {
 			b.head += `<script>performance.now = () => 0; clicks = 0; document.onclick = () => clicks++</script>`
 		})

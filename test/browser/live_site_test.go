@@ -68,7 +68,8 @@ func startLiveSite(t *testing.T, backend liveBackend) *liveSite {
 	return startLiveSiteWith(t, testkit.BinaryPath(), backend)
 }
 
-// startLiveSiteWith is like startLiveSite, but the first node and the script are those of a program.
+// startLiveSiteWith is like startLiveSite, but the first node and the script are those of a
+// program.
 func startLiveSiteWith(t *testing.T, program string, backend liveBackend) *liveSite {
 	t.Helper()
 	needSDKProject(t)

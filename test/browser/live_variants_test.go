@@ -80,8 +80,8 @@ func TestLiveSourceMayHaveOtherAssets(t *testing.T) {
 	})
 }
 
-// The signal of a change can arrive after the rendering from which the element has guessed. The next
-// refresh may be far away, for example in a crowd.
+// The signal of a change can arrive after the rendering from which the element has guessed. The
+// next refresh may be far away, for example in a crowd.
 func TestLiveEstimateGetsTheNoticeFromALateSignal(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		s := startLiveSite(t, liveBackend{

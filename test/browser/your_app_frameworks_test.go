@@ -320,7 +320,8 @@ func (v *visitor) checkHangingNode() {
 	node := v.hangNode(v.admin)
 	defer node.Close()
 
-	// A browser follows a redirect without reading its body. The samples' timeouts are a minute here.
+	// A browser follows a redirect without reading its body. The samples' timeouts are a minute
+	// here.
 	client := *v.client
 	client.Timeout = 30 * time.Second
 	response, err := client.PostForm(v.url, url.Values{csrf[0]: {csrf[1]}, "text": {"while the node hangs"}})

@@ -65,7 +65,8 @@ func TestHTTP2CarriesAllKindsOfSubscribers(t *testing.T) {
 	})
 }
 
-// The node sends the headers before it ends a request, so only the body shows a stream that is reset.
+// The node sends the headers before it ends a request, so only the body shows a stream that is
+// reset.
 func TestHTTP2CompletesResponsesThatDoNotSubscribe(t *testing.T) {
 	t.Parallel()
 	c := dialHTTP2(testkit.StartNode(t, testkit.HTTP2Flags(t)...))

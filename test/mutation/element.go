@@ -72,7 +72,8 @@ func withoutEmbedding(source []byte) ([]byte, error) {
 	return bytes.Replace(source, []byte(`"embed"`), []byte(`"gopush/test/mutation/mutant"`), 1), nil
 }
 
-// writeMirror creates a mirror of the repository in root, in which the element lacks the conditions.
+// writeMirror creates a mirror of the repository in root, in which the element lacks the
+// conditions.
 func writeMirror(root string, removed []condition) error {
 	if err := mirrorFolder(root, "."); err != nil {
 		return err
@@ -95,8 +96,8 @@ func writeMirror(root string, removed []condition) error {
 	return nil
 }
 
-// mirrorFolder copies the files of a folder. Each subfolder becomes a symbolic link, unless it leads
-// to one of the mirroredFolders.
+// mirrorFolder copies the files of a folder. Each subfolder becomes a symbolic link, unless it
+// leads to one of the mirroredFolders.
 func mirrorFolder(root, folder string) error {
 	entries, err := os.ReadDir(folder)
 	if err != nil {
@@ -132,7 +133,8 @@ func copyFile(from, to string) error {
 	return os.WriteFile(to, text, 0o644)
 }
 
-// removeFromScript makes each condition yield its neutral value. As in Go, the condition still runs.
+// removeFromScript makes each condition yield its neutral value. As in Go, the condition still
+// runs.
 func removeFromScript(source []byte, removed []condition) []byte {
 	insertions := map[int]string{}
 	for _, c := range removed {

@@ -1,8 +1,8 @@
 //go:build unix
 
-// Mutation measures whether the tests notice a missing condition in the product's Go code, or in the
-// element <gopush-live>. "make mutate" runs it in the root of the repository. For the Go code, only
-// the tests that CI runs count.
+// Mutation measures whether the tests notice a missing condition in the product's Go code, or in
+// the element <gopush-live>. "make mutate" runs it in the root of the repository. For the Go code,
+// only the tests that CI runs count.
 //
 // It draws conditions at random, and reports for each one which test fails without it. A condition
 // that no test finds needs a test, or is redundant, or only saves time. A person must decide which,

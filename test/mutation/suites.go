@@ -31,7 +31,8 @@ func (s suite) canReach(c condition) bool { return slices.Contains(s.reach, c.fo
 
 func (c condition) folder() string { return path.Dir(c.place) }
 
-// withoutSwitches has the packages whose tests build their own programs, or run none of the product.
+// withoutSwitches has the packages whose tests build their own programs, or run none of the
+// product.
 var withoutSwitches = []string{"test/mutation", "test/proof", "test/repository", "test/runner", "test/simulation", "internal/testkit"}
 
 // planSuites returns the tests that CI runs. Its argument ciList is the text of test/runner/ci.txt.

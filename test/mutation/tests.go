@@ -54,7 +54,8 @@ func (b *build) listTests(ctx context.Context, s suite) (all []test, err error) 
 	return all, nil
 }
 
-// command returns a command that runs tests like t as CI does. The end of ctx also ends their nodes.
+// command returns a command that runs tests like t as CI does. The end of ctx also ends their
+// nodes.
 func (b *build) command(ctx context.Context, t test, args ...string) *exec.Cmd {
 	selection := "quick"
 	if t.isSlow {

@@ -228,8 +228,8 @@ func (c *Crowd) addSignal(key string, id int64, now time.Time) turn {
 		queued += c.signals[i].length(now, each)
 	}
 	t := turn{spread: c.spreadFor(max(queued, pages))}
-	// While a job signals key after key, the spread doubles again and again. If all of these spreads
-	// began immediately, they would overlap, and their rates would add up.
+	// While a job signals key after key, the spread doubles again and again. If all of these
+	// spreads began immediately, they would overlap, and their rates would add up.
 	if time.Duration(queued-pages)*each >= t.spread/2 {
 		t.wait = t.spread / 2
 	}

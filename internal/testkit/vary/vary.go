@@ -1,8 +1,8 @@
 // Package vary makes a fuzz test do a fixed amount of fuzzing in every run of the tests.
 //
-// Without the flag -fuzz, the go command tries only the seeds of a fuzz test. With that flag, no two
-// runs try the same inputs, so a run could fail by chance. This package derives further inputs from
-// the seeds and from [testenv.Seed], so every run tries the same ones.
+// Without the flag -fuzz, the go command tries only the seeds of a fuzz test. With that flag, no
+// two runs try the same inputs, so a run could fail by chance. This package derives further inputs
+// from the seeds and from [testenv.Seed], so every run tries the same ones.
 package vary
 
 import (
@@ -17,7 +17,8 @@ import (
 )
 
 // Fuzz is like f.Fuzz, but also calls target with up to count variations of each seed; see
-// [testenv.Seeds]. The target must return instead of calling t.Skip, which would end the variations.
+// [testenv.Seeds]. The target must return instead of calling t.Skip, which would end the
+// variations.
 func Fuzz(f *testing.F, count int, target any) {
 	f.Helper()
 	if flag.Lookup("test.fuzz").Value.String() != "" {
@@ -85,7 +86,8 @@ func changeNumber(rng *rand.Rand, n int64) int64 {
 	return choices[rng.IntN(len(choices))]
 }
 
-// changeBytes may modify b. The result has no spare capacity, so that slicing beyond its end panics.
+// changeBytes may modify b. The result has no spare capacity, so that slicing beyond its end
+// panics.
 func changeBytes(rng *rand.Rand, b []byte) []byte {
 	if len(b) == 0 {
 		return []byte{byte(rng.Uint32())}
