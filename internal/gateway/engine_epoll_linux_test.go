@@ -95,9 +95,7 @@ func TestListenerPreparesDescriptorTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var running sync.WaitGroup
-	running.Go(func() { g.Run(t.Context()) })
-	t.Cleanup(running.Wait)
+	runUntilCleanup(t, g)
 	if _, err := g.ListenAll(t.Context(), Public, "127.0.0.1:0", nil); err != nil {
 		t.Fatal(err)
 	}

@@ -70,9 +70,7 @@ func TestBytesBeingWrittenAreNotPending(t *testing.T) {
 func TestEmptyOutputIsNotQueued(t *testing.T) {
 	t.Parallel()
 	g, _, ln := newTestGateway(t, EngineNet)
-	var running sync.WaitGroup
-	running.Go(func() { g.Run(t.Context()) })
-	t.Cleanup(running.Wait)
+	runUntilCleanup(t, g)
 	ours, _ := socketPair(t)
 	isQueued := make(chan bool, 1)
 	g.limiter.Open.Add(1)
@@ -95,9 +93,7 @@ func (halfClosedConn) Read([]byte) (int, error) { return 0, io.EOF }
 func TestPeerThatClosesDuringTheLastWriteIsNotAwaited(t *testing.T) {
 	t.Parallel()
 	g, _, ln := newTestGateway(t, EngineNet)
-	var running sync.WaitGroup
-	running.Go(func() { g.Run(t.Context()) })
-	t.Cleanup(running.Wait)
+	runUntilCleanup(t, g)
 
 	// A pipe has no buffer, so the write lasts until the test reads.
 	ours, peer := net.Pipe()

@@ -33,6 +33,13 @@ func newTestGateway(t *testing.T, engine Engine) (*Gateway, *channel.Hub, *Liste
 	return g, hub, ln
 }
 
+// runUntilCleanup runs g until the test ends.
+func runUntilCleanup(t *testing.T, g *Gateway) {
+	var running sync.WaitGroup
+	running.Go(func() { g.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+}
+
 func testLimits() Limits {
 	return Limits{
 		MaxKeyBytes: 255, MaxCommandBytes: [numKinds]int{64 << 10, 64 << 10, 64 << 10}, MaxHeadBytes: 8 << 10,

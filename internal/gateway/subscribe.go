@@ -56,8 +56,8 @@ func (ss *subscriptions) Advance(l *loop, c *conn, joins []Join) {
 	// 2. Apply the access rules.
 	l.g.cfg.Access.Review(Session{l, c}, joins)
 
-	// 3. Ask the backend's hooks if the rules say so. The request is then complete, and needs a
-	// grant.
+	// 3. Ask the backend's hooks if the rules say so. The request is then complete, and
+	// needs a grant.
 	if ss.startHooks(l, c, joins) {
 		return
 	}

@@ -4,24 +4,26 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Schedule } from "../../src/live/schedule.js";
 
-/** Returns the time between two refreshes of a page that gets a signal during the first one. */
-async function pauseAfter(t, morphTime, spread) {
+/**
+ * Signals a page in simulated time, and returns the pause before its refresh with the number count.
+ * The function respond gets the schedule and the number of each refresh, and returns its outcome.
+ */
+async function pauseBefore(t, count, spread, respond) {
   t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
   t.mock.method(performance, "now", () => Date.now());
   const starts = [];
   const refresh = async () => {
     starts.push(Date.now());
-    schedule.request(spread);
-    return { duration: 20, morphTime };
+    return respond(schedule, starts.length);
   };
   const schedule = new Schedule(refresh, () => true, 20);
 
-  schedule.request(0);
-  while (starts.length < 2 && Date.now() < 600_000) {
+  schedule.request(spread);
+  while (starts.length < count && Date.now() < 600_000) {
     t.mock.timers.tick(10);
     await null;
   }
-  return starts[1] - starts[0];
+  return starts[count - 1] - starts[count - 2];
 }
 
 for (const [name, morphTime, spread, least, most] of [
@@ -31,28 +33,19 @@ for (const [name, morphTime, spread, least, most] of [
   ["the pause after a morph has a limit", 20_000, 0, 30_000, 30_010],
 ]) {
   test(name, async (t) => {
-    const pause = await pauseAfter(t, morphTime, spread);
+    const pause = await pauseBefore(t, 2, 0, (schedule) => {
+      schedule.request(spread);
+      return { duration: 20, morphTime };
+    });
     assert.ok(pause >= least && pause <= most, `the page pauses for ${pause} ms`);
   });
 }
 
 test("a page that has left a crowd retries without waiting for a turn", async (t) => {
-  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
-  t.mock.method(performance, "now", () => Date.now());
   t.mock.method(Math, "random", () => 0.5);
-  const starts = [];
-  const refresh = async () => {
-    starts.push(Date.now());
-    if (starts.length === 1) schedule.request(0);
-    return starts.length === 2 ? { retryAfter: 0 } : { duration: 20 };
-  };
-  const schedule = new Schedule(refresh, () => true, 20);
-
-  schedule.request(40_960);
-  while (starts.length < 3 && Date.now() < 600_000) {
-    t.mock.timers.tick(10);
-    await null;
-  }
-  const pause = starts[2] - starts[1];
+  const pause = await pauseBefore(t, 3, 40_960, (schedule, number) => {
+    if (number === 1) schedule.request(0);
+    return number === 2 ? { retryAfter: 0 } : { duration: 20 };
+  });
   assert.ok(pause <= 1000, `the page pauses for ${pause} ms`);
 });
