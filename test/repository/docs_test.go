@@ -145,3 +145,21 @@ func TestEveryPageIsInTheIndex(t *testing.T) {
 		}
 	}
 }
+
+// Removing the rpm leaves behind each folder that the package does not list.
+func TestPackageListsEveryFolderOfTheManual(t *testing.T) {
+	t.Parallel()
+	const list = "packaging/nfpm.yaml"
+	files := readTextFiles(t)
+	folders := map[string]bool{}
+	for name := range files {
+		if strings.HasPrefix(name, "docs/") {
+			folders[path.Dir(name)] = true
+		}
+	}
+	for folder := range folders {
+		if line := "{dst: /usr/share/doc/gopush/" + folder + ", type: dir}"; !strings.Contains(files[list], line) {
+			t.Errorf("%s needs the entry %s", list, line)
+		}
+	}
+}
