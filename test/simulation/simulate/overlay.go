@@ -56,6 +56,12 @@ var edits = []edit{
 	{"context/context.go", "make(map[canceler]struct{})", "make(map[canceler]uint64)"},
 	{"context/context.go", "p.children[child] = struct{}{}", "p.children[child] = lastChild.Add(1)"},
 	{"context/context.go", "child := range c.children", "_, child := range oldestFirst(c.children)"},
+
+	// A select statement starts its timers in the order in which it locks their channels. That order
+	// depends on the age of the channels instead of their addresses.
+	{"runtime/chan.go", "// element type", "@\nnumber uintptr"},
+	{"runtime/chan.go", "c.elemsize = uint16(elem.Size_)", "@; c.number = atomic.Xadduintptr(&simulation.channels, 1)"},
+	{"runtime/select.go", "return uintptr(unsafe.Pointer(c))", "return c.number"},
 }
 
 // A toolchain is an installation of Go, as "go env -json" describes it.
