@@ -83,46 +83,48 @@ func TestEmptyOutputIsNotQueued(t *testing.T) {
 	}
 }
 
-// halfClosedConn is a connection whose peer has closed its side.
-type halfClosedConn struct{ net.Conn }
-
-func (halfClosedConn) Read([]byte) (int, error) { return 0, io.EOF }
-
 // Nobody reads after the end of the input, so a connection that waited for its peer would stay
 // until its timeout. Unacknowledged output would extend that to 25 seconds.
-func TestPeerThatClosesDuringTheLastWriteIsNotAwaited(t *testing.T) {
+func TestPeerThatHasClosedIsNotAwaited(t *testing.T) {
 	t.Parallel()
-	g, _, ln := newTestGateway(t, EngineNet)
-	runUntilCleanup(t, g)
+	endInput := func(l *loop, c *conn) { l.handleNetRead(c.ensureAux().net, nil, io.EOF) }
+	kick := func(l *loop, c *conn) { l.closeGracefully(c, Kicked) }
+	for name, steps := range map[string][]func(*loop, *conn){
+		"before the close": {endInput, kick},
+		"during the close": {kick, endInput},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g, _, ln := newTestGateway(t, EngineNet)
+			runUntilCleanup(t, g)
 
-	// A pipe has no buffer, so the write lasts until the test reads.
-	ours, peer := net.Pipe()
-	peer.SetDeadline(time.Now().Add(time.Minute))
-	adopted := make(chan id, 1)
-	g.limiter.Open.Add(1)
-	ln.adopt(halfClosedConn{ours}, origin{}, func(l *loop, c *conn) {
-		l.sender.Send(l, c, []byte("bye"), 1)
-		l.closeGracefully(c, Kicked)
-		l.wheel.remove(&l.conns, c) // The write may take any time.
-		adopted <- c.id
-	})
-	l, closing := g.loops[0], <-adopted
-	await := func(what string, holds func(c *conn) bool) {
-		testkit.Eventually(t, what, func() bool {
-			l.mu.Lock()
-			defer l.mu.Unlock()
-			return holds(l.find(closing))
+			// A pipe has no buffer, so the write lasts until the test reads.
+			ours, peer := net.Pipe()
+			peer.SetDeadline(time.Now().Add(time.Minute))
+			adopted := make(chan id, 1)
+			g.limiter.Open.Add(1)
+			ln.adopt(ours, origin{}, func(l *loop, c *conn) {
+				c.state = open
+				l.sender.Send(l, c, []byte("bye"), 1)
+				for _, step := range steps {
+					step(l, c)
+				}
+				l.wheel.remove(&l.conns, c) // The write may take any time.
+				adopted <- c.id
+			})
+			l, closing := g.loops[0], <-adopted
+
+			if _, err := io.ReadFull(peer, make([]byte, len("bye"))); err != nil {
+				t.Fatal(err)
+			}
+			testkit.Eventually(t, "the write ends", func() bool {
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				c := l.find(closing)
+				if c != nil && !c.hasEnded() && c.state == lingering {
+					t.Fatal("the connection waits for a peer that has closed its side")
+				}
+				return c == nil
+			})
 		})
 	}
-	await("the input ends", func(c *conn) bool { return c.ensureAux().net.hasPeerClosed })
-
-	if _, err := io.ReadFull(peer, make([]byte, len("bye"))); err != nil {
-		t.Fatal(err)
-	}
-	await("the write ends", func(c *conn) bool {
-		if c != nil && !c.hasEnded() && c.state == lingering {
-			t.Fatal("the connection waits for a peer that has closed its side")
-		}
-		return c == nil
-	})
 }
