@@ -174,23 +174,6 @@ func TestLivePageSurvivesNavigation(t *testing.T) {
 	})
 }
 
-// htmx settles an element whose ID the previous page had too, and so touches its attributes.
-func TestLiveWidgetsSurviveAVisitToASimilarPage(t *testing.T) {
-	forEachCase(t, liveLibraries(), func(t *testing.T, b *browser, library string) {
-		const widget = `<script>$("#chart").append(document.createElement("canvas"))</script>`
-		s := startLiveSite(t, liveBackend{head: library, body: region("", firstState+`<div id="chart"></div><a href="/?page=2">Next</a>`) + widget})
-		p := s.open(b)
-		s.replace("first", "next")
-		p.click("Next")
-		p.await(`$("p").textContent === "next" && $("canvas") && ` + hasLoaded + " && " + hasSettled)
-
-		s.change("next", "second")
-		p.awaitLiveText("p", "second")
-		p.expectValue(`document.querySelectorAll("canvas").length`, "1")
-		p.expectNoErrors()
-	})
-}
-
 // The browser's cache cannot say what the backend has sent, and the data changes during the load.
 func TestLiveWidgetsSurviveWithoutTheCache(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {

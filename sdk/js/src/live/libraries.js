@@ -17,6 +17,9 @@ import { formOf, textField } from "./fields.js";
 
 /** @import { Activity } from "./activity.js" */
 
+/** htmx does not report the end of its settling if that has failed. */
+const maxSettleTime = 10_000;
+
 /**
  * Libraries follows the requests with which Turbo and htmx change data. It reports what their
  * responses do to the page, because that is the backend's rendering and not a script's addition.
@@ -172,7 +175,11 @@ export class Libraries {
     listen("htmx:beforeSwap", ({ detail: { xhr, requestConfig } }) => {
       if (xhr) this.#beginSwap(requestConfig.verb, requestConfig.elt, xhr.status);
     });
-    listen("htmx:afterSwap", () => this.#endInserting());
+    listen("htmx:afterSwap", ({ target }) => {
+      this.#endInserting();
+      // A script may remove the target, whose events then no longer reach the window.
+      target?.addEventListener("htmx:afterSettle", this.#beginSettling(), { once: true });
+    });
   }
 
   #watchHtmx4() {
@@ -189,7 +196,11 @@ export class Libraries {
     });
     // The swaps of one response happen together, but each has its own event.
     listen("htmx:before:settle", () => queueMicrotask(() => this.#endInserting()));
-    listen("htmx:before:settle", ({ detail }) => keepBaselineNames(detail));
+    listen("htmx:before:settle", ({ detail: { newContent, settleTasks } }) => {
+      if (!settleTasks?.length) return;
+      keepOwnAttributes(newContent, settleTasks);
+      settleTasks.push(this.#beginSettling());
+    });
     listen("htmx:finally:request", ({ detail: { ctx } }) => {
       const save = saves.get(ctx);
       if (save) this.#endRequest(ctx, ctx.response?.status, save);
@@ -223,6 +234,14 @@ export class Libraries {
     this.#activity.requests.release(request, 100);
   }
 
+  /** Delays the element's changes until the returned function is called. */
+  #beginSettling() {
+    const { changes } = this.#activity;
+    const swap = Symbol();
+    changes.hold(swap, maxSettleTime);
+    return () => changes.release(swap, 0);
+  }
+
   #beginInserting() {
     this.#unsettled = [];
     this.#observer.observe(document, { subtree: true, childList: true, characterData: true });
@@ -248,18 +267,20 @@ export class Libraries {
 }
 
 /**
- * When htmx 4 settles a new element, it removes each attribute that the response lacks. A region
- * would then start again, and take all that scripts have added meanwhile for its rendering.
- * @param {{ newContent?: Node[], settleTasks?: (() => unknown)[] }} swap
+ * When htmx 4 settles a new element, it removes each attribute that the response lacks. Without the
+ * name of its baseline, a region would start again, and take all that scripts have added meanwhile
+ * for its rendering.
+ * @param {Node[]} content
+ * @param {(() => unknown)[]} settleTasks
  */
-function keepBaselineNames({ newContent = [], settleTasks }) {
-  if (!settleTasks?.length) return;
-
-  for (const region of newContent.flatMap((node) => findAll(node, "gopush-live"))) {
-    /** @type {string | null} */
-    let name;
-    settleTasks.unshift(() => (name = region.getAttribute(baselineAttribute)));
-    settleTasks.push(() => name && region.setAttribute(baselineAttribute, name));
+function keepOwnAttributes(content, settleTasks) {
+  for (const region of content.flatMap((node) => findAll(node, "gopush-live"))) {
+    for (const name of [baselineAttribute, "stale"]) {
+      /** @type {string | null} */
+      let value;
+      settleTasks.unshift(() => (value = region.getAttribute(name)));
+      settleTasks.push(() => value && region.setAttribute(name, value));
+    }
   }
 }
 

@@ -80,7 +80,7 @@ export class Source {
       const duration = performance.now() - requestedAt;
 
       await Promise.all(regions.map((region) => region.prepared));
-      await this.#activity.pointer.opened();
+      await this.#activity.changes.opened();
       if (isAbandoned()) return {};
 
       const parsedAt = performance.now();

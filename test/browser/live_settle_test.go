@@ -1,0 +1,79 @@
+package browser
+
+import (
+	"maps"
+	"strings"
+	"testing"
+)
+
+// For CSS transitions, htmx first gives a new element some attributes of the old one with the same
+// ID. After a delay, it settles the element, which restores the attributes of the response.
+
+func htmxVersions() map[string]string {
+	libraries := liveLibraries()
+	maps.DeleteFunc(libraries, func(name, _ string) bool { return !strings.HasPrefix(name, "htmx") })
+	return libraries
+}
+
+const nextLink = `<a href="/?page=2">Next</a>`
+
+func TestLiveWidgetsSurviveAVisitToASimilarPage(t *testing.T) {
+	forEachCase(t, liveLibraries(), func(t *testing.T, b *browser, library string) {
+		const widget = `<script>$("#chart").append(document.createElement("canvas"))</script>`
+		s := startLiveSite(t, liveBackend{head: library, body: region("", firstState+`<div id="chart"></div>`+nextLink) + widget})
+		p := s.open(b)
+		s.replace("first", "next")
+		p.click("Next")
+		p.await(`$("p").textContent === "next" && $("canvas") && ` + hasLoaded + " && " + hasSettled)
+
+		s.change("next", "second")
+		p.awaitLiveText("p", "second")
+		p.expectValue(`document.querySelectorAll("canvas").length`, "1")
+		p.expectNoErrors()
+	})
+}
+
+func TestLiveRefreshIsNotUndoneBySettling(t *testing.T) {
+	forEachCase(t, htmxVersions(), func(t *testing.T, b *browser, library string) {
+		s := startLiveSite(t, liveBackend{head: library, body: region("", `<p id="job" class="queued">queued</p>`+nextLink)})
+		p := s.open(b)
+		p.evaluate(`htmx.config.defaultSettleDelay = 3000`)
+		s.replace("queued", "running")
+		p.click("Next")
+		p.await(`$("p").textContent === "running"`)
+
+		s.change("running", "done")
+		p.awaitLiveText("p", "done")
+		p.awaitLive(hasSettled)
+		p.expectValue(`$("p").className`, "done")
+		p.expectNoErrors()
+	})
+}
+
+func TestLiveElementStaysStaleAfterSettling(t *testing.T) {
+	forEachCase(t, htmxVersions(), func(t *testing.T, b *browser, library string) {
+		s := startLiveSite(t, liveBackend{head: library, body: region("", firstState+nextLink)})
+		p := s.open(b)
+		s.replace("TOKEN", "")
+		p.click("Next")
+		p.awaitLive(`$("gopush-live").shadowRoot.querySelector("[part]").textContent && ` + hasSettled)
+		p.expectValue(`$("gopush-live").hasAttribute("stale")`, "true")
+	})
+}
+
+// Apps close a dialog as soon as its form's response arrives. The events of its settling then no
+// longer reach the window.
+func TestLiveRefreshDoesNotWaitForARemovedElementToSettle(t *testing.T) {
+	forEachCase(t, htmxVersions(), func(t *testing.T, b *browser, library string) {
+		const dialog = `<div id="dialog"><h1 id="other">Edit</h1><button hx-get="/other" hx-select="h1" hx-target="#dialog">Save</button></div>`
+		s := startLiveSite(t, liveBackend{head: library, body: region("", firstState) + dialog})
+		p := s.open(b)
+		p.evaluate(`for (const type of ["htmx:afterSwap", "htmx:before:settle"]) addEventListener(type, () => $("#dialog").remove())`)
+		p.click("Save")
+		p.await(`!$("#dialog")`)
+
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+		p.expectNoErrors()
+	})
+}
