@@ -77,3 +77,29 @@ func TestLiveRefreshDoesNotWaitForARemovedElementToSettle(t *testing.T) {
 		p.expectNoErrors()
 	})
 }
+
+func TestLiveRefreshIsNotStoppedByOtherSwaps(t *testing.T) {
+	const start = `<script>
+		function swapAgain() {
+			const text = '<p id="time">12:00</p>', target = $("#ticker");
+			if (htmx.version.startsWith("2")) htmx.swap(target, text, { swapStyle: "innerHTML", settleDelay: 1000 });
+			else htmx.swap({ text, target, sourceElement: target, swap: "innerHTML settle:1s" });
+			setTimeout(swapAgain, 300);
+		}
+	</script>`
+	forEachCase(t, htmxVersions(), func(t *testing.T, b *browser, library string) {
+		s := startLiveSite(t, liveBackend{head: library + start, body: region("", firstState) + `<div id="ticker"><p id="time"></p></div>`})
+		p := s.open(b)
+
+		// Apps and htmx 4's extension for compatibility send this event, and no settling follows.
+		p.evaluate(`void htmx.trigger(document.body, "htmx:afterSwap")`)
+		s.change("first", "second")
+		p.awaitLiveText("#live p", "second")
+
+		// Each swap begins before the previous one has settled.
+		p.evaluate(`swapAgain()`)
+		s.change("second", "third")
+		p.awaitLiveText("#live p", "third")
+		p.expectNoErrors()
+	})
+}

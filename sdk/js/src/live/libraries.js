@@ -177,6 +177,8 @@ export class Libraries {
     });
     listen("htmx:afterSwap", ({ target }) => {
       this.#endInserting();
+      // Scripts send this event too, and htmx 4's extension for compatibility does after settling.
+      if (!matches(target, ".htmx-settling")) return;
       // A script may remove the target, whose events then no longer reach the window.
       target?.addEventListener("htmx:afterSettle", this.#beginSettling(), { once: true });
     });
@@ -237,9 +239,9 @@ export class Libraries {
   /** Delays the element's changes until the returned function is called. */
   #beginSettling() {
     const { changes } = this.#activity;
-    const swap = Symbol();
-    changes.hold(swap, maxSettleTime);
-    return () => changes.release(swap, 0);
+    // All swaps share one holder, so that a steady stream of them cannot stop the page.
+    changes.hold("settle", maxSettleTime);
+    return () => changes.release("settle", 0);
   }
 
   #beginInserting() {
