@@ -78,7 +78,7 @@ const yieldToPage = () => new Promise((resolve) => real.setTimeout(resolve, 5));
 probe.fire = (kind) => [...timers].forEach(([id, timer]) => timer.kind === kind && runTimer(id));
 
 /** Skips time. It waits for each refresh that begins meanwhile, but not for longer than that time. */
-probe.skip = async (time) => {
+async function skipTime(time) {
   const end = performance.now() + time;
   const realEnd = real.now() + time;
   while (pageTime < end) {
@@ -86,7 +86,11 @@ probe.skip = async (time) => {
     else if (real.now() < realEnd) await yieldToPage();
     else return;
   }
-};
+}
+
+// Firefox never answers a test that waits for a page in the cache for the Back button.
+const pageIsLeft = () => new Promise((resolve) => addEventListener("pagehide", () => resolve(), { once: true }));
+probe.skip = (time) => Promise.race([skipTime(time), pageIsLeft()]);
 
 /** Skips up to the given time during a refresh, and reports whether the refresh has then ended. */
 probe.outlastRefresh = async (time) => {
