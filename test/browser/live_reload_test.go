@@ -81,7 +81,8 @@ func TestLiveReloadNeedsANewSignal(t *testing.T) {
 
 		p.evaluate(`window.isOld = true`)
 		s.signal()
-		p.awaitLive(`!window.isOld && $("#live").shadowRoot`)
+		// The new page gets the recent signal, but the refresh for it has the elements of the load.
+		p.awaitLive(`!window.isOld && probe.refreshes > 0 && !probe.pending`)
 		p.evaluate(`probe.skip(60_000).then(() => $("#live").refresh())`)
 		p.awaitStale("scripts", "no signal")
 		s.expectLoads(2)
