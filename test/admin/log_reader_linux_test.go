@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"net/http"
 	"path/filepath"
 	"syscall"
@@ -29,7 +30,10 @@ func TestNodeOutlivesTheReaderOfItsLog(t *testing.T) {
 			})
 			subscriber := n.Subscribe("k", "", "1")
 			if fate == "ended" {
+				// A process that a parallel test has just forked holds a copy of the descriptor until
+				// it executes its program. The node's writes succeed for that long.
 				syscall.Close(fd)
+				testkit.Eventually(t, "the pipe has no reader", func() bool { return !hasReader(t, pipe) })
 			} else {
 				defer syscall.Close(fd)
 				for err == nil {
@@ -56,4 +60,18 @@ func TestNodeOutlivesTheReaderOfItsLog(t *testing.T) {
 			}
 		})
 	}
+}
+
+// hasReader reports whether any process has the named pipe open for reading.
+func hasReader(t *testing.T, pipe string) bool {
+	t.Helper()
+	fd, err := syscall.Open(pipe, syscall.O_WRONLY|syscall.O_NONBLOCK|syscall.O_CLOEXEC, 0)
+	if errors.Is(err, syscall.ENXIO) {
+		return false
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	syscall.Close(fd)
+	return true
 }
