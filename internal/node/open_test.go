@@ -11,8 +11,10 @@ import (
 )
 
 // Certificates are read after all three phases, so every part is open when that step fails.
+//
+// The test is not parallel, because a process that another test forks would hold copies of the
+// listeners until it executes its program.
 func TestFailedOpenReleasesItsAddressesAndData(t *testing.T) {
-	t.Parallel()
 	flags := []string{"--data=" + t.TempDir(), "--store-timeout=1m"}
 	for _, listener := range []string{"--public=", "--admin=", "--ops="} {
 		flags = append(flags, listener+testenv.FreeAddress(t))

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -11,6 +12,18 @@ import (
 func WriteFile(t testing.TB, name string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(name, data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// WriteScript writes an executable file.
+func WriteScript(t testing.TB, name, script string) {
+	t.Helper()
+	// A process that a parallel test forks during the write would inherit the open file. Running
+	// the file could then fail with "text file busy". See https://go.dev/issue/22315.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	if err := os.WriteFile(name, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
 }

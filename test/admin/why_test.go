@@ -232,6 +232,7 @@ func TestPastConnectionsOfKey(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
 	n.SubscribeFrom("127.0.0.2", "k", "", "").Close()
+	n.ExpectClosed("peer_closed", 1) // Otherwise the push could reach this connection, too.
 	p := n.SubscribeFrom("127.0.0.3", "k", "", "0")
 	id := n.PushID("k", "1", "")
 	p.Next()

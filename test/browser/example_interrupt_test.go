@@ -26,9 +26,7 @@ func TestInterruptEndsExampleCleanly(t *testing.T) {
 echo '{"msg":"ready","public":["none"],"admin":["` + testkit.StartNode(t).Admin[0] + `"]}' >&2
 exec sleep 600
 `
-	// Another process writes the script, because a child that a parallel test starts could inherit
-	// the open file, and the script could not be run until that child has started.
-	testkit.RunToEnd(t, exec.Command("sh", "-c", `printf %s "$1" > "$0" && chmod +x "$0"`, killedBySignal, script))
+	testkit.WriteScript(t, killedBySignal, script)
 	for _, name := range []string{"chat", "inbox"} {
 		cmd := exec.Command(node, filepath.Join("../../examples", name, "server.js"))
 		cmd.Env = append(os.Environ(), "PORT=0", "TMPDIR="+dir, "EXAMPLE_GOPUSH="+killedBySignal)

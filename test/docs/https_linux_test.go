@@ -47,8 +47,8 @@ func prepareServer(t *testing.T, public, flags string) *freshServer {
 		"push.example.com", testkit.CADomain, "curl ", "curl --connect-to ::"+public+" ", `\%`, "%",
 		"--service", "--service --root "+s.root+" --listen "+public+" "+flags)
 	s.run("mkdir -p bin var/backups; mkfifo output")
-	testkit.WriteFile(t, filepath.Join(s.root, "bin/systemctl"), []byte(standIn))
-	s.run(`cd bin; chmod +x systemctl; ln -s ` + testkit.BinaryPath() + ` gopush
+	testkit.WriteScript(t, filepath.Join(s.root, "bin/systemctl"), standIn)
+	s.run(`cd bin; ln -s ` + testkit.BinaryPath() + ` gopush
 		for name in git make groupadd chgrp; do ln -s systemctl $name; done`)
 	t.Cleanup(func() {
 		text, _ := os.ReadFile(filepath.Join(s.root, "pid"))
@@ -174,8 +174,8 @@ func TestDocsBehindCaddy(t *testing.T) {
 func TestInitPrintsWhyTheServiceDoesNotStart(t *testing.T) {
 	t.Parallel()
 	s := prepareServer(t, testkit.StartNode(t).Public[0], "")
-	testkit.WriteFile(t, filepath.Join(s.root, "bin/journalctl"), []byte("#!/bin/sh\ncat \"$ROOT/log\"\n"))
-	output := s.run(s.adapt.Replace("chmod +x bin/journalctl; gopush init --service 2>&1 || rm pid"))
+	testkit.WriteScript(t, filepath.Join(s.root, "bin/journalctl"), "#!/bin/sh\ncat \"$ROOT/log\"\n")
+	output := s.run(s.adapt.Replace("gopush init --service 2>&1 || rm pid"))
 	if !strings.Contains(output, "address already in use") {
 		t.Errorf("the command does not name the port that is in use:\n%s", output)
 	}

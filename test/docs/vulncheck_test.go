@@ -30,9 +30,7 @@ func TestVulncheckPassesOnlyIfAllIsChecked(t *testing.T) {
 		{0, "", "ok", "not checked"},
 	} {
 		scanner := filepath.Join(t.TempDir(), "govulncheck")
-		if err := os.WriteFile(scanner, fmt.Appendf(nil, "#!/bin/sh\nexit %d\n", c.scannerExit), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		testkit.WriteScript(t, scanner, fmt.Sprintf("#!/bin/sh\nexit %d\n", c.scannerExit))
 		expectVulncheck(t, vulncheckCommand(t, "GOVULNCHECK="+scanner, c.advisories), c.wantGo, c.wantNPM)
 	}
 }
