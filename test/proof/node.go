@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit/server"
+	"gopush/internal/tool/freeport"
 )
 
 // nodeFlags returns the flags that all nodes share, apart from addresses and the store.
@@ -92,9 +92,8 @@ func freeHost() (string, error) {
 	}
 	for range 1000 {
 		host := fmt.Sprintf("127.%d.%d.%d", 2+rand.IntN(250), rand.IntN(256), 1+rand.IntN(254))
-		l, err := net.Listen("tcp", host+":6969")
-		if err == nil {
-			return host, l.Close()
+		if freeport.Check(host+":6969") == nil {
+			return host, nil
 		}
 	}
 	return "", errors.New("found no free loopback address")

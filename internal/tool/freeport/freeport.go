@@ -7,6 +7,8 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"runtime"
+	"syscall"
 )
 
 // The ports lie below the ephemeral range, so that outgoing connections do not take them.
@@ -54,11 +56,26 @@ func lockIfUnused(addr string) (io.Closer, error) {
 		return nil, err
 	}
 
-	probe, err := net.Listen("tcp", addr)
-	if err != nil {
+	if err := Check(addr); err != nil {
 		lock.Close()
 		return nil, err
 	}
-	probe.Close()
 	return lock, nil
+}
+
+// Check returns an error if a server cannot listen on the TCP address.
+func Check(addr string) error {
+	// A process that is forked during the check would inherit the listener, and keep the port in
+	// use until it executes its program. On macOS, net.Listen takes the same lock, so holding it
+	// there could deadlock.
+	if runtime.GOOS == "linux" {
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
+	}
+
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return err
+	}
+	return l.Close()
 }
