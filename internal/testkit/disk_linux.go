@@ -19,7 +19,13 @@ func MountSmallDisk(t *testing.T, size int) string {
 		t.Fatalf("mount a tmpfs: %v", err)
 	}
 	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
+		// A process that a parallel test has just forked may still hold a file of the disk.
+		var err error
+		Poll(func() bool {
+			err = syscall.Unmount(dir, 0)
+			return !errors.Is(err, syscall.EBUSY)
+		})
+		if err != nil {
 			t.Errorf("unmount: %v", err)
 		}
 	})

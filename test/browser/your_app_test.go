@@ -391,6 +391,7 @@ func TestYourAppWhileNodeHangs(t *testing.T) {
 		p.evaluate(`setTimeout(() => location = "/login/ada")`)
 		p.await(yourAppElement + ` && performance.getEntriesByType("navigation")[0].domContentLoadedEventEnd > 0`)
 		node.Close()
+		testkit.Eventually(t, "the node's port is free", func() bool { return !testkit.AcceptsConnections(a.node.Public[0]) })
 		a.startNode()
 		a.comment("after the hang")
 		a.expectComments(p)

@@ -10,22 +10,13 @@ import (
 
 	"gopush/internal/store"
 	"gopush/internal/store/pebble"
-	"gopush/internal/testkit/testenv"
+	"gopush/internal/testkit"
 )
 
 // TestFullTmpfs is TestFullDisk on a real file system that is really full.
 func TestFullTmpfs(t *testing.T) {
 	t.Parallel()
-	testenv.Root(t)
-	mount := t.TempDir()
-	if err := syscall.Mount("tmpfs", mount, "tmpfs", 0, "size=32m"); err != nil {
-		t.Fatalf("mount a tmpfs: %v", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(mount, 0); err != nil {
-			t.Errorf("unmount: %v", err)
-		}
-	})
+	mount := testkit.MountSmallDisk(t, 32)
 	cfg := pebble.Config{Dir: filepath.Join(mount, "data"), MemTableBytes: 256 << 10}
 	s := mustOpen(t, cfg)
 	h := newHistory(math.MaxInt)
