@@ -1,7 +1,9 @@
 package browser
 
 import (
+	"io"
 	"maps"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -100,6 +102,44 @@ func TestLiveRefreshIsNotStoppedByOtherSwaps(t *testing.T) {
 		p.evaluate(`swapAgain()`)
 		s.change("second", "third")
 		p.awaitLiveText("#live p", "third")
+		p.expectNoErrors()
+	})
+}
+
+// A POST starts a job, and another swap settles before the swap that shows the job.
+func TestLiveRefreshTellsOverlappingSwapsApart(t *testing.T) {
+	const (
+		running  = `<p id="job" class="running">running</p>`
+		tick     = `<button id="tick" hx-get="/time" hx-swap="outerHTML">Tick</button>`
+		slowSwap = `hx-target="#box" hx-swap="innerHTML settle:3s"`
+	)
+	type swap struct{ head, attributes, response string }
+	swaps := map[string]swap{}
+	for name, head := range htmxVersions() {
+		outOfBand := `<i id="note">Started</i><div id="box" hx-swap-oob="true">` + running + `</div>`
+		swaps[name+" out of band"] = swap{head, `hx-target="#form"`, outOfBand}
+		swaps[name+" beside"] = swap{head, slowSwap, running}
+	}
+	renamed := htmxVersions()["htmx 2"] + `<script>htmx.config.settlingClass = "settling"</script>`
+	swaps["htmx 2 with its own class"] = swap{renamed, slowSwap, running}
+
+	forEachCase(t, swaps, func(t *testing.T, b *browser, c swap) {
+		const box = `<div id="box"><p id="job" class="queued">queued</p></div>`
+		form := `<div id="form"><i id="note"></i></div><button hx-post="/start" ` + c.attributes + `>Start</button>`
+		s := startLiveSite(t, liveBackend{head: c.head, body: region("", box) + form + tick})
+		for path, html := range map[string]string{"/start": c.response, "/time": `<b id="tick">12:00</b>`} {
+			s.mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, html) })
+		}
+		p := s.open(b)
+		p.click("Start")
+		p.await(`$("p").textContent === "running"`)
+		p.click("Tick")
+		p.await(`$("b#tick:not(.htmx-added)")`)
+
+		s.change("queued", "done")
+		p.awaitLiveText("p", "done")
+		p.awaitLive(hasSettled + ` && !$(".settling")`)
+		p.expectValue(`$("p").className`, "done")
 		p.expectNoErrors()
 	})
 }

@@ -19,6 +19,8 @@ import { formOf, textField } from "./fields.js";
 
 /** htmx does not report the end of its settling if that has failed. */
 const maxSettleTime = 10_000;
+/** Once swaps have overlapped for this time, further swaps add no delay. They might never pause. */
+const maxOverlapTime = 1000;
 
 /**
  * Libraries follows the requests with which Turbo and htmx change data. It reports what their
@@ -27,12 +29,13 @@ const maxSettleTime = 10_000;
 export class Libraries {
   #activity;
   #onInserted;
+  #onSettled;
   #hasInserted = false;
   /** @type {Element | null} the form whose response htmx is inserting */
   #sendingForm = null;
   #observer = new MutationObserver((records) => this.#report(records));
-  /** @type {Element[]} the inserted elements whose attributes htmx has not settled yet */
-  #unsettled = [];
+  /** The time since which swaps have delayed the element's changes. */
+  #settlingSince = Infinity;
   /** @type {WeakSet<object>} */
   #previews = new WeakSet();
   /** @type {Element[]} copies of the regions in the last response that had any */
@@ -46,6 +49,7 @@ export class Libraries {
   constructor(activity, onInserted, onSettled) {
     this.#activity = activity;
     this.#onInserted = onInserted;
+    this.#onSettled = onSettled;
     this.#watchTurbo();
     this.#watchHtmx2();
     this.#watchHtmx4();
@@ -54,11 +58,7 @@ export class Libraries {
     listen("turbo:before-frame-render", ({ detail }) => this.#noteArrivals(detail.newFrame));
     listen("htmx:beforeSwap", ({ detail }) => this.#noteArrivals(detail.serverResponse));
     listen("htmx:before:swap", ({ detail }) => this.#noteArrivals(detail.ctx.text));
-
-    // For CSS transitions, htmx first gives a new element the attributes of the old one.
-    for (const type of ["htmx:afterSettle", "htmx:after:settle"]) {
-      listen(type, () => onSettled(this.#unsettled.splice(0)));
-    }
+    activity.changes.addEventListener("open", () => (this.#settlingSince = Infinity));
   }
 
   /**
@@ -176,11 +176,13 @@ export class Libraries {
       if (xhr) this.#beginSwap(requestConfig.verb, requestConfig.elt, xhr.status);
     });
     listen("htmx:afterSwap", ({ target }) => {
+      const inserted = this.#takeInserted();
       this.#endInserting();
       // Scripts send this event too, and htmx 4's extension for compatibility does after settling.
-      if (!matches(target, ".htmx-settling")) return;
+      if (!isSettling(target)) return;
       // A script may remove the target, whose events then no longer reach the window.
-      target?.addEventListener("htmx:afterSettle", this.#beginSettling(), { once: true });
+      const endSettling = this.#beginSettling(inserted);
+      target?.addEventListener("htmx:afterSettle", endSettling, { once: true, capture: true });
     });
   }
 
@@ -199,9 +201,10 @@ export class Libraries {
     // The swaps of one response happen together, but each has its own event.
     listen("htmx:before:settle", () => queueMicrotask(() => this.#endInserting()));
     listen("htmx:before:settle", ({ detail: { newContent, settleTasks } }) => {
+      const inserted = this.#takeInserted();
       if (!settleTasks?.length) return;
       keepOwnAttributes(newContent, settleTasks);
-      settleTasks.push(this.#beginSettling());
+      settleTasks.push(this.#beginSettling(inserted));
     });
     listen("htmx:finally:request", ({ detail: { ctx } }) => {
       const save = saves.get(ctx);
@@ -236,16 +239,27 @@ export class Libraries {
     this.#activity.requests.release(request, 100);
   }
 
-  /** Delays the element's changes until the returned function is called. */
-  #beginSettling() {
+  /**
+   * For CSS transitions, htmx first gives a new element the attributes of the old one with the same
+   * ID. The element's changes therefore wait until the returned function is called, which reports
+   * the final attributes.
+   * @param {Element[]} inserted - the elements of one swap
+   */
+  #beginSettling(inserted) {
     const { changes } = this.#activity;
-    // All swaps share one holder, so that a steady stream of them cannot stop the page.
-    changes.hold("settle", maxSettleTime);
-    return () => changes.release("settle", 0);
+    const unsettled = inserted.flatMap((element) => findAll(element, "[id]"));
+    const swap = Symbol();
+    const now = performance.now();
+    this.#settlingSince = Math.min(this.#settlingSince, now);
+    if (now - this.#settlingSince < maxOverlapTime) changes.hold(swap, maxSettleTime);
+
+    return () => {
+      this.#onSettled(unsettled);
+      changes.release(swap, 0);
+    };
   }
 
   #beginInserting() {
-    this.#unsettled = [];
     this.#observer.observe(document, { subtree: true, childList: true, characterData: true });
   }
 
@@ -254,10 +268,15 @@ export class Libraries {
     this.#observer.disconnect();
   }
 
+  /** Reports what the current swap has inserted, and returns the elements among it. */
+  #takeInserted() {
+    const records = this.#observer.takeRecords();
+    this.#report(records);
+    return records.flatMap((record) => [...record.addedNodes]).filter(isElement);
+  }
+
   /** @param {MutationRecord[]} records */
   #report(records) {
-    const added = records.flatMap((record) => [...record.addedNodes]).filter(isElement);
-    this.#unsettled.push(...added.flatMap((element) => findAll(element, "[id]")));
     if (records.length === 0) return;
 
     // A message inside a form that still has the user's text stays, because it may be an error.
@@ -284,6 +303,15 @@ function keepOwnAttributes(content, settleTasks) {
       settleTasks.push(() => value && region.setAttribute(name, value));
     }
   }
+}
+
+/**
+ * Reports whether htmx 2 has yet to settle the target of a swap.
+ * @param {EventTarget | null} target
+ */
+function isSettling(target) {
+  const name = Reflect.get(window, "htmx")?.config?.settlingClass ?? "htmx-settling";
+  return matches(target, "." + CSS.escape(name));
 }
 
 /** @type {(method: string) => boolean} */
