@@ -86,6 +86,19 @@ type connectionEvent struct {
 	isEnd bool
 }
 
+// compareEvents orders events by their times. Times have whole milliseconds, so they can be equal.
+// The older connection then comes first, and a connection begins before it ends.
+func compareEvents(a, b connectionEvent) int {
+	order := cmp.Or(a.Compare(b.Time), cmp.Compare(b.index, a.index))
+	switch {
+	case order != 0 || a.isEnd == b.isEnd:
+		return order
+	case a.isEnd:
+		return 1
+	}
+	return -1
+}
+
 // groupByClient works out from the records which connections belong to the same client.
 func (f *Facts) groupByClient() *clientSet {
 	known := new(clientSet)
@@ -119,13 +132,14 @@ func (f *Facts) groupByClient() *clientSet {
 			end = r.AliveAt
 		}
 		if !end.IsZero() {
-			events = append(events, connectionEvent{end, i, true})
+			// The clock may have been set back during the connection.
+			events = append(events, connectionEvent{maxTime(end, r.Began), i, true})
 		}
 	}
 	byTime := func(a, b *records.Record) int { return a.Began.Compare(b.Began) }
 	slices.SortStableFunc(known.refused, byTime)
 	slices.SortStableFunc(known.refusedWithoutKey, byTime)
-	slices.SortFunc(events, func(a, b connectionEvent) int { return cmp.Or(a.Compare(b.Time), cmp.Compare(b.index, a.index)) })
+	slices.SortFunc(events, compareEvents)
 	known.assignConnections(f, events)
 	taken, takenBy := known.takeSoleDevices(f, owned)
 	owned = append(owned, taken...)

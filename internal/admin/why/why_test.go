@@ -370,3 +370,28 @@ func TestVariants(t *testing.T) {
 		}
 	}
 }
+
+// Records have their times in milliseconds, so a short connection ends when it begins. If the clock
+// is set back, it even ends earlier.
+func TestConnectionsWithoutDurationBelongToOneClient(t *testing.T) {
+	t.Parallel()
+	for _, duration := range []time.Duration{0, -time.Millisecond} {
+		f := why.Facts{Now: afterNoon(time.Hour), Stored: storedMessages(m0, m1), Last: m1, Since: afterNoon(-24 * time.Hour)}
+		for count := 1; count <= 40; count++ {
+			// The client gets the message only with its newest connection.
+			f.Records = nil
+			for i := range count {
+				began := time.Duration(-i) * time.Minute
+				f.Records = append(f.Records, newRecord(began, func(r *records.Record) {
+					setEnded(r, began+duration, "peer_closed")
+					r.After = m0
+				}))
+			}
+			f.Records[0].Sent = m1
+
+			if got := f.Explain(m1); got.Outcome != why.Delivered {
+				t.Fatalf("with %d connections of %v, the outcome is %s, want delivered: %s", count, duration, got.Outcome, got.Text)
+			}
+		}
+	}
+}
