@@ -135,7 +135,7 @@ func (n *Node) Kill() { n.Process.Kill() }
 func (n *Node) cleanUp() {
 	n.checkRest()
 	n.Kill()
-	for _, bug := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
+	for _, bug := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: ", "handler has panicked"} {
 		if strings.Contains(n.Stderr.String(), bug) {
 			n.T.Errorf("the node's log:\n%s", n.Stderr)
 			return

@@ -1,0 +1,35 @@
+package node
+
+import (
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"gopush/internal/config"
+	"gopush/internal/testkit"
+)
+
+func TestPanicOfAHandlerIsLoggedAsAnError(t *testing.T) {
+	t.Parallel()
+	for _, isHTTP2 := range []bool{false, true} {
+		var log testkit.SyncBuffer
+		s := httptest.NewUnstartedServer(nil)
+		handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("as a bug would") })
+		s.Config = newHTTPServer(handler, new(config.Config), slog.New(slog.NewTextHandler(&log, nil)))
+		s.EnableHTTP2 = isHTTP2
+		s.StartTLS()
+		t.Cleanup(s.Close)
+
+		s.Config.ErrorLog.Print("http: TLS handshake error, as any client can cause")
+		if response, err := s.Client().Get(s.URL); err == nil {
+			response.Body.Close()
+			t.Fatalf("the response has the status %s, want an error", response.Status)
+		}
+		testkit.Eventually(t, "the panic is logged", func() bool { return strings.Contains(log.String(), "as a bug would") })
+		if got := log.String(); !strings.Contains(got, "level=ERROR") || strings.Contains(got, "handshake") {
+			t.Errorf("the log has %s, want only the panic, as an error", got)
+		}
+	}
+}
