@@ -128,9 +128,11 @@ func TestMessagesAndHeartbeatsPassWaitingReceipts(t *testing.T) {
 	forEachTerminal(t, func(t *testing.T, connect connectTerminal) {
 		n, store := startNodeWithStoreProxy(t)
 		pushForReceipts(n, "in:1", 1)
-		// The node claims a key at its first unstored push, which would wait for the store below.
-		n.Push("in:1", "0", "?expire=0")
 		c := connect(n, "in:1", deviceToken(t, "ann"))
+
+		// The first push to a subscriber claims the key, for which the node needs the store.
+		n.Push("in:1", "0", "?expire=0")
+		c.next()
 
 		store.Hold()
 		for id := range 15 {
