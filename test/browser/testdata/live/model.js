@@ -48,7 +48,8 @@ window.model = {
     const field = row.querySelector("[name=text]");
     focused = nameOf(row);
     if (!drafts.has(focused)) drafts.set(focused, versionOf(row));
-    field.focus();
+    // Firefox would scroll to the field again in the next frame, and the next click could miss.
+    field.focus({ preventScroll: true });
     // Firefox sends no focus events in a window that is in the background.
     field.dispatchEvent(new Event("beforeinput", { bubbles: true }));
     field.value = focused;
