@@ -114,6 +114,9 @@ func TestLivePageIgnoresOldPreviewsAndClients(t *testing.T) {
 func TestLivePreviewsGoToTheirLibrary(t *testing.T) {
 	libraries := liveLibraries()
 	delete(libraries, "plain")
+	for name, library := range htmxVersions() {
+		libraries[name+" with transitions"] = library + `<script>htmx.config.globalViewTransitions = htmx.config.transitions = true</script>`
+	}
 	forEachCase(t, libraries, func(t *testing.T, b *browser, library string) {
 		s := startLiveSite(t, liveBackend{head: library, body: region("previews", `<ul id="list"><li>first</li></ul>`)})
 		p := s.open(b)

@@ -143,3 +143,114 @@ func TestLiveRefreshTellsOverlappingSwapsApart(t *testing.T) {
 		p.expectNoErrors()
 	})
 }
+
+// A POST shows a job as running, and the next refresh shows it as done.
+func TestLiveRefreshReplacesWhatEachKindOfSwapHasShown(t *testing.T) {
+	const (
+		running   = `<progress></progress><p id="job" class="running">running</p>`
+		outOfBand = `<div id="box" hx-swap-oob="innerHTML">` + running + `</div>`
+	)
+	type swap struct{ head, target, style, response string }
+	swaps := map[string]swap{}
+	for name, head := range htmxVersions() {
+		swaps[name+" with a delay"] = swap{head, "#box", "innerHTML swap:300ms", running}
+		swaps[name+" with a transition"] = swap{head, "#box", "innerHTML transition:true", running}
+		swaps[name+" with a transition, out of band"] = swap{head, "#row", "innerHTML transition:true", "Started" + outOfBand}
+		swaps[name+" with a delay, beside"] = swap{head, "#box", "innerHTML swap:300ms", running + `<div id="row" hx-swap-oob="true"></div>`}
+		swaps[name+" deletes a row"] = swap{head, "#row", "delete", outOfBand}
+		swaps[name+" fades a row out"] = swap{head, "#row", "outerHTML swap:300ms", outOfBand}
+	}
+	bundled := htmxVersions()["htmx 2"] + `<script>htmx.config.settlingClass = "settling"; htmx = undefined</script>`
+	swaps["htmx 2 from a bundler with its own class"] = swap{bundled, "#box", "innerHTML", running}
+
+	forEachCase(t, swaps, func(t *testing.T, b *browser, c swap) {
+		const box = `<div id="box"><p id="job" class="queued">queued</p></div>`
+		form := `<div id="row">Row</div><button hx-post="/start" hx-target="` + c.target + `" hx-swap="` + c.style + `">Start</button>`
+		s := startLiveSite(t, liveBackend{head: c.head, body: region("", box) + form})
+		s.mux.HandleFunc("/start", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, c.response) })
+		p := s.open(b)
+		p.click("Start")
+		p.await(`$("p").className === "running" && ` + hasSettled)
+
+		s.change("queued", "done")
+		p.awaitLiveText("p", "done")
+		p.expectValue(`$("#box").innerHTML`, `<p id="job" class="done">done</p>`)
+		p.expectNoErrors()
+	})
+}
+
+// The signal of a new comment arrives before htmx appends the comment.
+func TestLiveRefreshWaitsForADelayedSwap(t *testing.T) {
+	forEachCase(t, htmxVersions(), func(t *testing.T, b *browser, library string) {
+		const form = `<button hx-post="/add" hx-target="#box" hx-swap="beforeend swap:2s">Add</button>`
+		s := startLiveSite(t, liveBackend{head: library, body: region("", `<div id="box"><p>one</p></div>`) + form})
+		s.mux.HandleFunc("/add", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `<p>two</p>`) })
+		p := s.open(b)
+		p.click("Add")
+		p.await(`$(".htmx-swapping")`)
+
+		s.change("<p>one</p>", "<p>one</p><p>two</p><p>three</p>")
+		p.awaitLive(`$("#box").textContent.includes("three") && !$(".htmx-swapping") && ` + hasSettled)
+		p.expectValue(`$("#box").textContent`, "onetwothree")
+		p.expectNoErrors()
+	})
+}
+
+// Only the response counts as a rendering, and not what scripts do before or after its swap.
+func TestLiveWidgetsSurviveADelayedSwap(t *testing.T) {
+	const script = `<script>
+		for (const type of ["htmx:afterSwap", "htmx:after:swap"])
+			addEventListener(type, () => $("#job").append(document.createElement("canvas")));
+		for (const type of ["htmx:load", "htmx:after:settle"])
+			addEventListener(type, () => $(".running")?.classList.add("ready"));
+	</script>`
+	forEachCase(t, htmxVersions(), func(t *testing.T, b *browser, library string) {
+		const (
+			content = `<div id="box"><p id="job" class="queued">queued</p></div><div id="chart"></div>`
+			form    = `<button hx-post="/start" hx-target="#box" hx-swap="innerHTML swap:2s">Start</button>`
+		)
+		s := startLiveSite(t, liveBackend{head: library + script, body: region("", content) + form})
+		s.mux.HandleFunc("/start", func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `<p id="job" class="running">running</p>`)
+		})
+		p := s.open(b)
+		p.click("Start")
+		p.await(`$(".htmx-swapping")`)
+		p.evaluate(`$("#chart").append(document.createElement("canvas"))`)
+		p.awaitLive(`$(".ready canvas") && ` + hasSettled)
+
+		s.change("queued", "done")
+		p.awaitLiveText("p", "done")
+		p.expectValue(`[...$("p").classList].sort().join()`, "done,ready")
+		p.expectValue(`document.querySelectorAll("canvas").length`, "2")
+		p.expectNoErrors()
+	})
+}
+
+func TestLiveWidgetsInAnAppendedRowSurvive(t *testing.T) {
+	type swap struct{ head, style, more string }
+	swaps := map[string]swap{}
+	for name, head := range htmxVersions() {
+		swaps[name] = swap{head, "beforeend", ""}
+		swaps[name+" with a transition"] = swap{head, "beforeend transition:true", ""}
+		swaps[name+" beside another swap"] = swap{head, "beforeend", `<b id="count" hx-swap-oob="true">2</b>`}
+	}
+	forEachCase(t, swaps, func(t *testing.T, b *browser, c swap) {
+		const (
+			row    = `<li><span class="chart"></span></li>`
+			script = `<script>htmx.onLoad(() => $(".chart:empty")?.append(document.createElement("canvas")))</script>`
+		)
+		form := `<b id="count">1</b><button hx-post="/add" hx-target="ul" hx-swap="` + c.style + `">Add</button>`
+		s := startLiveSite(t, liveBackend{head: c.head + script, body: region("", firstState+`<ul></ul>`) + form})
+		s.mux.HandleFunc("/add", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, row+c.more) })
+		p := s.open(b)
+		p.click("Add")
+		p.await(`$("canvas") && ` + hasSettled)
+
+		s.replace("<ul>", "<ul>"+row)
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+		p.expectValue(`document.querySelectorAll("li").length + " " + document.querySelectorAll("canvas").length`, "1 1")
+		p.expectNoErrors()
+	})
+}

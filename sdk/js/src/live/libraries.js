@@ -22,6 +22,8 @@ const maxSettleTime = 10_000;
 /** Once swaps have overlapped for this time, further swaps add no delay. They might never pause. */
 const maxOverlapTime = 1000;
 
+const insertions = { subtree: true, childList: true, characterData: true };
+
 /**
  * Libraries follows the requests with which Turbo and htmx change data. It reports what their
  * responses do to the page, because that is the backend's rendering and not a script's addition.
@@ -33,7 +35,14 @@ export class Libraries {
   #hasInserted = false;
   /** @type {Element | null} the form whose response htmx is inserting */
   #sendingForm = null;
-  #observer = new MutationObserver((records) => this.#report(records));
+  #observer = new MutationObserver((records) => {
+    // While htmx 4 delays a swap, the changes come from other scripts.
+    if (!document.querySelector(".htmx-swapping")) this.#reportSwap(records);
+  });
+  /** @type {Element[]} what the observer has seen inserted since it was connected */
+  #inserted = [];
+  /** @type {WeakSet<object>} the inserted elements for which htmx 2 has not sent htmx:load */
+  #unloaded = new WeakSet();
   /** The time since which swaps have delayed the element's changes. */
   #settlingSince = Infinity;
   /** @type {WeakSet<object>} */
@@ -78,7 +87,8 @@ export class Libraries {
     const text = part.outerHTML;
     this.#beginInserting();
     if (htmx.version?.startsWith("2")) {
-      htmx.swap(region, text, { swapStyle: "none" });
+      // A transition would delay the swap, which would then count as a script's addition.
+      htmx.swap(region, text, { swapStyle: "none", transition: false });
       this.#endInserting();
     } else {
       const swap = htmx.swap({ text, target: region, sourceElement: region, swap: "none" });
@@ -166,26 +176,64 @@ export class Libraries {
   }
 
   #watchHtmx2() {
-    listen("htmx:beforeSend", ({ detail: { xhr, requestConfig } }) => {
+    /** @type {WeakMap<object, () => void>} */
+    const delayedSwaps = new WeakMap();
+    listen("htmx:beforeSend", ({ detail }) => {
+      const { xhr, requestConfig } = detail;
       if (!xhr || !isWrite(requestConfig.verb)) return;
       const save = beginSaving(requestConfig.elt);
+      const endRequest = () => this.#endRequest(xhr, xhr.status, save);
       this.#activity.beginSending(xhr);
-      xhr.addEventListener("loadend", () => this.#endRequest(xhr, xhr.status, save));
+      xhr.addEventListener("loadend", () => {
+        const isRendering = isSuccess(xhr.status) && !isSearch(requestConfig.elt);
+        if (!isRendering || !isInPhase(detail.target, "swapping")) return endRequest();
+        delayedSwaps.set(xhr, this.#followDelayedSwap(detail.target, endRequest));
+      });
     });
     listen("htmx:beforeSwap", ({ detail: { xhr, requestConfig } }) => {
       if (xhr) this.#beginSwap(requestConfig.verb, requestConfig.elt, xhr.status);
     });
-    listen("htmx:afterSwap", ({ target }) => {
-      const inserted = this.#takeInserted();
+    listen("htmx:afterSwap", ({ target, detail }) => {
+      delayedSwaps.get(detail?.xhr)?.();
+      delayedSwaps.delete(detail?.xhr);
       this.#endInserting();
       // Scripts send this event too, and htmx 4's extension for compatibility does after settling.
-      if (!isSettling(target)) return;
+      if (!isInPhase(target, "settling")) return;
       // A script may remove the target, whose events then no longer reach the window.
-      const endSettling = this.#beginSettling(inserted);
+      const endSettling = this.#beginSettling();
       target?.addEventListener("htmx:afterSettle", endSettling, { once: true, capture: true });
+    });
+    listen("htmx:load", ({ target }) => {
+      if (isElement(target) && this.#unloaded.delete(target))
+        this.#onSettled(findWithIDs([target]));
     });
   }
 
+  /**
+   * For an animation, htmx 2 swaps only after the request has ended. A swap happens in one task, so
+   * the changes of earlier tasks come from other scripts. The caller calls the returned function at
+   * htmx:afterSwap, before the app adds its widgets. If a swap removes its target, only the
+   * target's class shows its end.
+   * @param {Element} target
+   * @param {() => void} onSwapped
+   */
+  #followDelayedSwap(target, onSwapped) {
+    const observer = new MutationObserver((records) => {
+      if (!isInPhase(target, "swapping")) finish(records);
+    });
+    const finish = (records = observer.takeRecords()) => {
+      observer.disconnect();
+      this.#report(records.filter(({ type }) => type !== "attributes"));
+      onSwapped();
+    };
+
+    this.#endInserting();
+    observer.observe(document, insertions);
+    observer.observe(target, { attributeFilter: ["class"] });
+    return finish;
+  }
+
+  /** A morph of htmx 4 changes attributes in place. Those changes count as a script's. */
   #watchHtmx4() {
     /** @type {WeakMap<object, () => void>} */
     const saves = new WeakMap();
@@ -194,18 +242,25 @@ export class Libraries {
       saves.set(ctx, beginSaving(ctx.sourceElement));
       this.#activity.beginSending(ctx);
     });
-    listen("htmx:before:swap", ({ detail: { ctx } }) => {
+    /** @type {Set<object>} the swaps of the last response that have not happened yet */
+    let pending = new Set();
+    listen("htmx:before:swap", ({ detail: { ctx, tasks } }) => {
+      pending = new Set(tasks);
+      for (const task of tasks) if (task.swapSpec?.style === "none") pending.delete(task);
       if (saves.has(ctx))
         this.#beginSwap(ctx.request.method, ctx.sourceElement, ctx.response.status);
     });
-    // The swaps of one response happen together, but each has its own event.
-    listen("htmx:before:settle", () => queueMicrotask(() => this.#endInserting()));
-    listen("htmx:before:settle", ({ detail: { newContent, settleTasks } }) => {
-      const inserted = this.#takeInserted();
+    listen("htmx:before:settle", ({ detail: { task, newContent, settleTasks } }) => {
+      const inserted = findWithIDs(this.#reportSwap(this.#observer.takeRecords()));
+      pending.delete(task);
+      if (pending.size === 0) this.#endInserting();
+
       if (!settleTasks?.length) return;
       keepOwnAttributes(newContent, settleTasks);
-      settleTasks.push(this.#beginSettling(inserted));
+      settleTasks.push(() => this.#onSettled(inserted), this.#beginSettling());
     });
+    // A swap that deletes its target has no event of its own.
+    listen("htmx:after:swap", ({ detail: { ctx } }) => saves.has(ctx) && this.#endInserting());
     listen("htmx:finally:request", ({ detail: { ctx } }) => {
       const save = saves.get(ctx);
       if (save) this.#endRequest(ctx, ctx.response?.status, save);
@@ -218,8 +273,7 @@ export class Libraries {
    * @param {number} status
    */
   #beginSwap(method, sender, status) {
-    // A text field that posts itself is a search, whose results the page's URL does not render.
-    if (!isWrite(method) || matches(sender, textField)) return;
+    if (!isWrite(method) || isSearch(sender)) return;
     this.#sendingForm = formOf(sender);
     if (this.#sendingForm) this.#activity.noteResponse(this.#sendingForm);
     if (isSuccess(status)) this.#beginInserting();
@@ -241,49 +295,55 @@ export class Libraries {
 
   /**
    * For CSS transitions, htmx first gives a new element the attributes of the old one with the same
-   * ID. The element's changes therefore wait until the returned function is called, which reports
-   * the final attributes.
-   * @param {Element[]} inserted - the elements of one swap
+   * ID. The element's changes therefore wait until the returned function is called.
    */
-  #beginSettling(inserted) {
+  #beginSettling() {
     const { changes } = this.#activity;
-    const unsettled = inserted.flatMap((element) => findAll(element, "[id]"));
     const swap = Symbol();
     const now = performance.now();
     this.#settlingSince = Math.min(this.#settlingSince, now);
     if (now - this.#settlingSince < maxOverlapTime) changes.hold(swap, maxSettleTime);
-
-    return () => {
-      this.#onSettled(unsettled);
-      changes.release(swap, 0);
-    };
+    return () => changes.release(swap, 0);
   }
 
   #beginInserting() {
-    this.#observer.observe(document, { subtree: true, childList: true, characterData: true });
+    this.#observer.observe(document, insertions);
   }
 
   #endInserting() {
-    this.#report(this.#observer.takeRecords());
+    this.#reportSwap(this.#observer.takeRecords());
     this.#observer.disconnect();
+    this.#inserted = [];
   }
 
-  /** Reports what the current swap has inserted, and returns the elements among it. */
-  #takeInserted() {
-    const records = this.#observer.takeRecords();
-    this.#report(records);
-    return records.flatMap((record) => [...record.addedNodes]).filter(isElement);
+  /**
+   * Reports one of a response's swaps, and returns the elements that it has inserted. The app may
+   * meanwhile have added widgets to the elements of an earlier swap.
+   * @param {MutationRecord[]} records
+   */
+  #reportSwap(records) {
+    const own = records.filter(({ target }) => !this.#inserted.some((e) => contains(e, target)));
+    const inserted = this.#report(own);
+    this.#inserted = this.#inserted.concat(inserted);
+    return inserted;
   }
 
-  /** @param {MutationRecord[]} records */
+  /**
+   * Reports a library's changes, and returns the elements that it has inserted.
+   * @param {MutationRecord[]} records
+   */
   #report(records) {
-    if (records.length === 0) return;
+    if (records.length === 0) return [];
 
     // A message inside a form that still has the user's text stays, because it may be an error.
     const form = this.#sendingForm;
     const mayBeRefused = form?.isConnected && hasUnsentChanges(form);
     this.#hasInserted = true;
     this.#onInserted(records.filter(({ target }) => !mayBeRefused || !contains(form, target)));
+
+    const inserted = records.flatMap((record) => [...record.addedNodes]).filter(isElement);
+    for (const element of inserted) this.#unloaded.add(element);
+    return inserted;
   }
 }
 
@@ -306,13 +366,23 @@ function keepOwnAttributes(content, settleTasks) {
 }
 
 /**
- * Reports whether htmx 2 has yet to settle the target of a swap.
+ * Reports whether htmx 2 has yet to swap, or to settle, its target.
  * @param {EventTarget | null} target
+ * @param {"swapping" | "settling"} phase
  */
-function isSettling(target) {
-  const name = Reflect.get(window, "htmx")?.config?.settlingClass ?? "htmx-settling";
+function isInPhase(target, phase) {
+  const name = Reflect.get(window, "htmx")?.config?.[phase + "Class"] ?? "htmx-" + phase;
   return matches(target, "." + CSS.escape(name));
 }
+
+/** @type {(elements: Element[]) => Element[]} */
+const findWithIDs = (elements) => elements.flatMap((element) => findAll(element, "[id]"));
+
+/**
+ * A text field that posts itself is a search, whose results the page's URL does not render.
+ * @param {Element} sender
+ */
+const isSearch = (sender) => matches(sender, textField);
 
 /** @type {(method: string) => boolean} */
 const isWrite = (method) => method.toUpperCase() !== "GET";
