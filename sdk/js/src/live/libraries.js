@@ -22,7 +22,12 @@ const maxSettleTime = 10_000;
 /** Once swaps have overlapped for this time, further swaps add no delay. They might never pause. */
 const maxOverlapTime = 1000;
 
-const insertions = { subtree: true, childList: true, characterData: true };
+const allChanges = {
+  subtree: true,
+  childList: true,
+  attributeOldValue: true,
+  characterDataOldValue: true,
+};
 
 /**
  * Libraries follows the requests with which Turbo and htmx change data. It reports what their
@@ -39,10 +44,10 @@ export class Libraries {
     // While htmx 4 delays a swap, the changes come from other scripts.
     if (!document.querySelector(".htmx-swapping")) this.#reportSwap(records);
   });
-  /** @type {Element[]} what the observer has seen inserted since it was connected */
+  /** @type {Node[]} what the observer has seen inserted since it was connected */
   #inserted = [];
-  /** @type {WeakSet<object>} the inserted elements for which htmx 2 has not sent htmx:load */
-  #unloaded = new WeakSet();
+  /** @type {WeakSet<object>} the new elements that may have the attributes of an old one */
+  #unsettled = new WeakSet();
   /** The time since which swaps have delayed the element's changes. */
   #settlingSince = Infinity;
   /** @type {WeakSet<object>} */
@@ -203,17 +208,15 @@ export class Libraries {
       const endSettling = this.#beginSettling();
       target?.addEventListener("htmx:afterSettle", endSettling, { once: true, capture: true });
     });
-    listen("htmx:load", ({ target }) => {
-      if (isElement(target) && this.#unloaded.delete(target))
-        this.#onSettled(findWithIDs([target]));
-    });
+    listen("htmx:load", ({ target }) => isElement(target) && this.#reportSettled([target]));
   }
 
   /**
    * For an animation, htmx 2 swaps only after the request has ended. A swap happens in one task, so
    * the changes of earlier tasks come from other scripts. The caller calls the returned function at
    * htmx:afterSwap, before the app adds its widgets. If a swap removes its target, only the
-   * target's class shows its end.
+   * target's class shows its end. A swap that throws keeps that class, so refreshes then wait until
+   * the request times out.
    * @param {Element} target
    * @param {() => void} onSwapped
    */
@@ -221,14 +224,16 @@ export class Libraries {
     const observer = new MutationObserver((records) => {
       if (!isInPhase(target, "swapping")) finish(records);
     });
+    const form = this.#sendingForm;
     const finish = (records = observer.takeRecords()) => {
       observer.disconnect();
-      this.#report(records.filter(({ type }) => type !== "attributes"));
+      this.#sendingForm = form; // Another request may have ended meanwhile.
+      this.#report(records);
       onSwapped();
     };
 
     this.#endInserting();
-    observer.observe(document, insertions);
+    observer.observe(document, allChanges);
     observer.observe(target, { attributeFilter: ["class"] });
     return finish;
   }
@@ -242,25 +247,24 @@ export class Libraries {
       saves.set(ctx, beginSaving(ctx.sourceElement));
       this.#activity.beginSending(ctx);
     });
-    /** @type {Set<object>} the swaps of the last response that have not happened yet */
+    /** @type {Set<object>} the swaps of the last response that have yet to insert something */
     let pending = new Set();
     listen("htmx:before:swap", ({ detail: { ctx, tasks } }) => {
       pending = new Set(tasks);
-      for (const task of tasks) if (task.swapSpec?.style === "none") pending.delete(task);
+      for (const task of tasks)
+        if (["none", "delete"].includes(task.swapSpec?.style)) pending.delete(task);
       if (saves.has(ctx))
         this.#beginSwap(ctx.request.method, ctx.sourceElement, ctx.response.status);
     });
     listen("htmx:before:settle", ({ detail: { task, newContent, settleTasks } }) => {
-      const inserted = findWithIDs(this.#reportSwap(this.#observer.takeRecords()));
+      this.#reportSwap(this.#observer.takeRecords());
       pending.delete(task);
       if (pending.size === 0) this.#endInserting();
 
       if (!settleTasks?.length) return;
       keepOwnAttributes(newContent, settleTasks);
-      settleTasks.push(() => this.#onSettled(inserted), this.#beginSettling());
+      settleTasks.push(() => this.#reportSettled(newContent), this.#beginSettling());
     });
-    // A swap that deletes its target has no event of its own.
-    listen("htmx:after:swap", ({ detail: { ctx } }) => saves.has(ctx) && this.#endInserting());
     listen("htmx:finally:request", ({ detail: { ctx } }) => {
       const save = saves.get(ctx);
       if (save) this.#endRequest(ctx, ctx.response?.status, save);
@@ -307,7 +311,7 @@ export class Libraries {
   }
 
   #beginInserting() {
-    this.#observer.observe(document, insertions);
+    this.#observer.observe(document, allChanges);
   }
 
   #endInserting() {
@@ -317,23 +321,19 @@ export class Libraries {
   }
 
   /**
-   * Reports one of a response's swaps, and returns the elements that it has inserted. The app may
-   * meanwhile have added widgets to the elements of an earlier swap.
+   * Reports one of a response's swaps. The app may meanwhile have added widgets to the elements of
+   * an earlier swap.
    * @param {MutationRecord[]} records
    */
   #reportSwap(records) {
     const own = records.filter(({ target }) => !this.#inserted.some((e) => contains(e, target)));
-    const inserted = this.#report(own);
-    this.#inserted = this.#inserted.concat(inserted);
-    return inserted;
+    this.#report(own);
+    this.#inserted = this.#inserted.concat(own.flatMap(({ addedNodes }) => [...addedNodes]));
   }
 
-  /**
-   * Reports a library's changes, and returns the elements that it has inserted.
-   * @param {MutationRecord[]} records
-   */
+  /** @param {MutationRecord[]} records */
   #report(records) {
-    if (records.length === 0) return [];
+    if (records.every(({ type }) => type === "attributes")) return;
 
     // A message inside a form that still has the user's text stays, because it may be an error.
     const form = this.#sendingForm;
@@ -341,9 +341,16 @@ export class Libraries {
     this.#hasInserted = true;
     this.#onInserted(records.filter(({ target }) => !mayBeRefused || !contains(form, target)));
 
-    const inserted = records.flatMap((record) => [...record.addedNodes]).filter(isElement);
-    for (const element of inserted) this.#unloaded.add(element);
-    return inserted;
+    const removed = findWithIDs(records.flatMap(({ removedNodes }) => [...removedNodes]));
+    const oldIDs = new Set(removed.filter((element) => !element.isConnected).map(idOf));
+    for (const element of findWithIDs(records.flatMap(({ addedNodes }) => [...addedNodes]))) {
+      if (oldIDs.has(idOf(element))) this.#unsettled.add(element);
+    }
+  }
+
+  /** @param {Node[]} content - in which htmx has restored the attributes of the response */
+  #reportSettled(content) {
+    this.#onSettled(findWithIDs(content).filter((element) => this.#unsettled.delete(element)));
   }
 }
 
@@ -375,8 +382,8 @@ function isInPhase(target, phase) {
   return matches(target, "." + CSS.escape(name));
 }
 
-/** @type {(elements: Element[]) => Element[]} */
-const findWithIDs = (elements) => elements.flatMap((element) => findAll(element, "[id]"));
+/** @type {(nodes: Node[]) => Element[]} */
+const findWithIDs = (nodes) => nodes.flatMap((node) => findAll(node, "[id]"));
 
 /**
  * A text field that posts itself is a search, whose results the page's URL does not render.

@@ -101,10 +101,11 @@ export class Recording {
 }
 
 /**
+ * Gives a copy the text, or the attribute, that its node had before a change.
  * @param {Node} copy
  * @param {MutationRecord} change
  */
-function undoChange(copy, { attributeName, attributeNamespace, oldValue }) {
+export function undoChange(copy, { attributeName, attributeNamespace, oldValue }) {
   if (!isElement(copy) || attributeName === null) {
     copy.nodeValue = oldValue;
     return;
