@@ -7,7 +7,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"os"
 	"runtime"
+	"sync"
 	"syscall"
 )
 
@@ -69,6 +71,7 @@ func Check(addr string) error {
 	// use until it executes its program. On macOS, net.Listen takes the same lock, so holding it
 	// there could deadlock.
 	if runtime.GOOS == "linux" {
+		finishPidfdCheck()
 		syscall.ForkLock.RLock()
 		defer syscall.ForkLock.RUnlock()
 	}
@@ -79,3 +82,11 @@ func Check(addr string) error {
 	}
 	return l.Close()
 }
+
+// finishPidfdCheck makes package os check now whether Linux supports process descriptors. That
+// check runs once in a program, and forks without taking syscall.ForkLock.
+var finishPidfdCheck = sync.OnceFunc(func() {
+	if self, err := os.FindProcess(os.Getpid()); err == nil {
+		self.Release()
+	}
+})

@@ -2,6 +2,7 @@ package freeport_test
 
 import (
 	"net"
+	"os"
 	"os/exec"
 	"sync"
 	"testing"
@@ -9,7 +10,25 @@ import (
 	"gopush/internal/tool/freeport"
 )
 
+// A program forks once more when it starts its first process, so each round is a new program.
 func TestReservedAddressIsFreeWhileProcessesStart(t *testing.T) {
+	const inRound = "GOPUSH_TEST_FREEPORT_ROUND"
+	if os.Getenv(inRound) != "" {
+		listenWhileProcessesStart(t)
+		return
+	}
+
+	for range 100 {
+		round := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
+		round.Env = append(os.Environ(), inRound+"=1", "GORACE=atexit_sleep_ms=0")
+		if output, err := round.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, output)
+		}
+	}
+}
+
+// listenWhileProcessesStart listens on reserved addresses while another goroutine starts processes.
+func listenWhileProcessesStart(t *testing.T) {
 	var starts sync.WaitGroup
 	t.Cleanup(starts.Wait)
 	starts.Go(func() {
@@ -21,7 +40,7 @@ func TestReservedAddressIsFreeWhileProcessesStart(t *testing.T) {
 		}
 	})
 
-	for range 5 * manyPorts {
+	for range 50 {
 		addrs, release, err := freeport.Reserve(1)
 		if err != nil {
 			t.Fatal(err)
