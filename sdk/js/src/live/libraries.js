@@ -2,6 +2,7 @@
 
 import { baselineAttribute } from "./baseline.js";
 import {
+  addedBy,
   contains,
   emit,
   findAll,
@@ -10,6 +11,7 @@ import {
   isElement,
   matches,
   parseDocument,
+  removedBy,
   removeParserDifferences,
 } from "./dom.js";
 import { beginSaving, hasUnsentChanges } from "./drafts.js";
@@ -328,7 +330,7 @@ export class Libraries {
   #reportSwap(records) {
     const own = records.filter(({ target }) => !this.#inserted.some((e) => contains(e, target)));
     this.#report(own);
-    this.#inserted = this.#inserted.concat(own.flatMap(({ addedNodes }) => [...addedNodes]));
+    this.#inserted = this.#inserted.concat(addedBy(own));
   }
 
   /** @param {MutationRecord[]} records */
@@ -341,9 +343,9 @@ export class Libraries {
     this.#hasInserted = true;
     this.#onInserted(records.filter(({ target }) => !mayBeRefused || !contains(form, target)));
 
-    const removed = findWithIDs(records.flatMap(({ removedNodes }) => [...removedNodes]));
+    const removed = findWithIDs(removedBy(records));
     const oldIDs = new Set(removed.filter((element) => !element.isConnected).map(idOf));
-    for (const element of findWithIDs(records.flatMap(({ addedNodes }) => [...addedNodes]))) {
+    for (const element of findWithIDs(addedBy(records))) {
       if (oldIDs.has(idOf(element))) this.#unsettled.add(element);
     }
   }
