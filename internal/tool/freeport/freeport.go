@@ -83,8 +83,8 @@ func Check(addr string) error {
 	return l.Close()
 }
 
-// finishPidfdCheck makes package os check now whether Linux supports process descriptors. That
-// check runs once in a program, and forks without taking syscall.ForkLock.
+// finishPidfdCheck waits until package os has tested for pidfd support, and starts that test if
+// necessary. The test runs once per process, and forks without holding syscall.ForkLock.
 var finishPidfdCheck = sync.OnceFunc(func() {
 	if self, err := os.FindProcess(os.Getpid()); err == nil {
 		self.Release()

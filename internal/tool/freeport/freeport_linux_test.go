@@ -10,7 +10,7 @@ import (
 	"gopush/internal/tool/freeport"
 )
 
-// A program forks once more when it starts its first process, so each round is a new program.
+// Package os tests for pidfd support only once per process, so each round runs in a new process.
 func TestReservedAddressIsFreeWhileProcessesStart(t *testing.T) {
 	const inRound = "GOPUSH_TEST_FREEPORT_ROUND"
 	if os.Getenv(inRound) != "" {
