@@ -133,11 +133,7 @@ func TestLiveWidgetsOfAResponseSurvive(t *testing.T) {
 		`<script>{ const plot = $("#plot"), box = document.createElement("div"); plot.before(box); box.append(plot); plot.width = 9 }` +
 		`$("time").firstChild.data = "13:00"</script></li>`
 	type swap struct{ head, form, response string }
-	swaps := map[string]swap{"Turbo": {
-		liveLibraries()["Turbo"],
-		`<form method="post" action="/add"><button>Add</button></form>`,
-		`<turbo-stream action="append" target="list"><template>` + row + `</template></turbo-stream>`,
-	}}
+	swaps := map[string]swap{"Turbo": {liveLibraries()["Turbo"], turboAddForm, turboAppend(row)}}
 	for name, library := range htmxVersions() {
 		swaps[name] = swap{library, `<button hx-post="/add" hx-target="ul" hx-swap="beforeend">Add</button>`, row}
 		swaps[name+" with a delay"] = swap{library, `<button hx-post="/add" hx-target="ul" hx-swap="innerHTML swap:100ms">Add</button>`, row}
@@ -146,10 +142,7 @@ func TestLiveWidgetsOfAResponseSurvive(t *testing.T) {
 	forEachCase(t, swaps, func(t *testing.T, b *browser, c swap) {
 		const list = `<ul id="list">`
 		s := startLiveSite(t, liveBackend{head: c.head + head, body: region("", firstState+list+`</ul>`) + c.form})
-		s.mux.HandleFunc("/add", func(w http.ResponseWriter, _ *http.Request) {
-			w.Header().Set("Content-Type", "text/vnd.turbo-stream.html")
-			io.WriteString(w, c.response)
-		})
+		s.mux.HandleFunc("/add", respondAsStream(c.response))
 		p := s.open(b)
 		p.click("Add")
 		p.await(`$("#menu.ready") && ` + hasSettled)
@@ -227,4 +220,151 @@ func TestLiveErrorOfADelayedSwapStaysInItsForm(t *testing.T) {
 		p.expectValue(`$("#result").textContent`, "Too short")
 		p.expectNoErrors()
 	})
+}
+
+// The response inserts nothing, and triggers an event for which the app shows a toast.
+func TestLiveToastOfAnEmptySwapSurvives(t *testing.T) {
+	type swap struct{ head, style string }
+	swaps := map[string]swap{}
+	for name, head := range htmxVersions() {
+		swaps[name+" swaps nothing"] = swap{head, "none"}
+		swaps[name+" deletes a row"] = swap{head, "delete"}
+	}
+	forEachCase(t, swaps, func(t *testing.T, b *browser, c swap) {
+		const script = `<script>addEventListener("saved", () => $("#toasts").append(document.createElement("output")))</script>`
+		form := `<b id="row">Row</b><button hx-post="/save" hx-target="#row" hx-swap="` + c.style + `">Save</button>`
+		s := startLiveSite(t, liveBackend{head: c.head + script, body: region("", firstState+`<div id="toasts"></div>`) + form})
+		s.mux.HandleFunc("/save", triggerSaved)
+		p := s.open(b)
+		p.click("Save")
+		p.await(`$("output")`)
+
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+		p.expectValue(`document.querySelectorAll("output").length`, "1")
+		p.expectNoErrors()
+	})
+}
+
+// A toast is not an error message in the response, so the form's text counts as saved.
+func TestLiveFormIsSavedDespiteAToast(t *testing.T) {
+	forEachCase(t, htmxVersions(), func(t *testing.T, b *browser, library string) {
+		const (
+			script = `<script>addEventListener("saved", () => document.body.append(document.createElement("output")))</script>`
+			form   = `<form hx-post="/save" hx-swap="none"><input name="name"><button>Save</button></form>`
+		)
+		s := startLiveSite(t, liveBackend{head: library + script, body: region("", firstState+form)})
+		s.mux.HandleFunc("/save", triggerSaved)
+		p := s.open(b)
+		p.fill("input", "Ada")
+		p.click("Save")
+		p.await(`$("output")`)
+
+		s.replace(form, "")
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+		p.expectValue(`document.forms.length + " " + $("gopush-live").hasAttribute("stale")`, "0 false")
+		p.expectNoErrors()
+	})
+}
+
+func triggerSaved(w http.ResponseWriter, _ *http.Request) { w.Header().Set("HX-Trigger", "saved") }
+
+// The row is restored on the backend before the next refresh.
+func TestLiveRefreshRestoresARowThatHasFadedOut(t *testing.T) {
+	forEachCase(t, htmxVersions(), func(t *testing.T, b *browser, library string) {
+		const (
+			content = `<div><b id="row">Row</b><i id="count">1</i></div>`
+			form    = `<button hx-post="/delete" hx-target="#row" hx-swap="delete swap:200ms">Delete</button>`
+		)
+		s := startLiveSite(t, liveBackend{head: library, body: region("", firstState+content) + form})
+		s.mux.HandleFunc("/delete", func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `<i id="count" hx-swap-oob="true">0</i>`)
+		})
+		p := s.open(b)
+		p.click("Delete")
+		p.await(`!$("#row") && ` + hasSettled)
+
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+		p.expectValue(`$("gopush-live div").textContent`, "Row1")
+		p.expectNoErrors()
+	})
+}
+
+// The response deletes a row and inserts a count, for which the app draws a chart elsewhere.
+func TestLiveWidgetsSurviveADeletionBesideAnotherSwap(t *testing.T) {
+	type swap struct{ head, style string }
+	swaps := map[string]swap{}
+	for name, head := range htmxVersions() {
+		swaps[name] = swap{head, "delete"}
+		swaps[name+" with a delay"] = swap{head, "delete swap:200ms"}
+		swaps[name+" with a transition"] = swap{head, "delete transition:true"}
+	}
+	forEachCase(t, swaps, func(t *testing.T, b *browser, c swap) {
+		const script = `<script>htmx.onLoad(() => $("#count.new") && $("#chart:empty")?.append(document.createElement("canvas")))</script>`
+		form := `<b id="row">Row</b><i id="count">1</i><button hx-post="/delete" hx-target="#row" hx-swap="` + c.style + `">Delete</button>`
+		s := startLiveSite(t, liveBackend{head: c.head + script, body: region("", firstState+`<div id="chart"></div>`) + form})
+		s.mux.HandleFunc("/delete", func(w http.ResponseWriter, _ *http.Request) {
+			io.WriteString(w, `<i id="count" class="new" hx-swap-oob="true">0</i>`)
+		})
+		p := s.open(b)
+		p.click("Delete")
+		p.await(`$("canvas") && !$("#row") && ` + hasSettled)
+
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+		p.expectValue(`document.querySelectorAll("canvas").length`, "1")
+		p.expectNoErrors()
+	})
+}
+
+// The row changes while it is inserted: a script wraps it, or the browser hides its nonce.
+func TestLiveRefreshRecognizesAnAppendedRow(t *testing.T) {
+	const wrap = `<script nonce="n">{ const card = $(".card"), box = document.createElement("div"); card.before(box); box.append(card) }</script>`
+	type swap struct{ head, form, row, response, check string }
+	swaps := map[string]swap{}
+	for kind, c := range map[string]swap{
+		"wrapped": {row: `<div class="card"><b>Card</b></div>` + wrap, check: `$("#list").querySelectorAll("b").length === 1`},
+		"nonce":   {row: `<div><b>Card</b><script nonce="n">0</script></div>`, check: `script.isConnected`},
+	} {
+		for name, head := range htmxVersions() {
+			swaps[name+", "+kind] = swap{head, `<button hx-post="/add" hx-target="#list" hx-swap="beforeend">Add</button>`, c.row, c.row, c.check}
+		}
+		swaps["Turbo, "+kind] = swap{liveLibraries()["Turbo"], turboAddForm, c.row, turboAppend(c.row), c.check}
+	}
+
+	forEachCase(t, swaps, func(t *testing.T, b *browser, c swap) {
+		const list = `<div id="list">`
+		s := startLiveSite(t, liveBackend{
+			header: http.Header{"Content-Security-Policy": {"script-src 'nonce-n' 'unsafe-eval'"}},
+			head:   c.head + `<meta name="csp-nonce" content="n"><script nonce="n">if (window.htmx) htmx.config.inlineScriptNonce = "n"</script>`,
+			body:   region("", firstState+list+`</div>`) + c.form,
+		})
+		s.mux.HandleFunc("/add", respondAsStream(c.response))
+		p := s.open(b)
+		p.click("Add")
+		p.await(`$("#list b") && ` + hasSettled)
+		p.evaluate(`void (window.script = $("#list script"))`)
+
+		s.replace(list, list+c.row)
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+		p.expectValue(c.check, "true")
+		p.expectNoErrors()
+	})
+}
+
+const turboAddForm = `<form method="post" action="/add"><button>Add</button></form>`
+
+func turboAppend(row string) string {
+	return `<turbo-stream action="append" target="list"><template>` + row + `</template></turbo-stream>`
+}
+
+// respondAsStream answers with Turbo's content type, which htmx ignores.
+func respondAsStream(html string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/vnd.turbo-stream.html")
+		io.WriteString(w, html)
+	}
 }

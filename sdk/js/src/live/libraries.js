@@ -48,7 +48,7 @@ export class Libraries {
   });
   /** @type {Node[]} what the observer has seen inserted since it was connected */
   #inserted = [];
-  /** @type {WeakSet<object>} the new elements that may have the attributes of an old one */
+  /** @type {WeakSet<object>} new elements that have an old one's attributes until they settle */
   #unsettled = new WeakSet();
   /** The time since which swaps have delayed the element's changes. */
   #settlingSince = Infinity;
@@ -249,12 +249,10 @@ export class Libraries {
       saves.set(ctx, beginSaving(ctx.sourceElement));
       this.#activity.beginSending(ctx);
     });
-    /** @type {Set<object>} the swaps of the last response that have yet to insert something */
+    /** @type {Set<object>} the swaps of the last response that have not happened yet */
     let pending = new Set();
     listen("htmx:before:swap", ({ detail: { ctx, tasks } }) => {
-      pending = new Set(tasks);
-      for (const task of tasks)
-        if (["none", "delete"].includes(task.swapSpec?.style)) pending.delete(task);
+      pending = new Set(tasks.filter(isAwaited));
       if (saves.has(ctx))
         this.#beginSwap(ctx.request.method, ctx.sourceElement, ctx.response.status);
     });
@@ -267,6 +265,8 @@ export class Libraries {
       keepOwnAttributes(newContent, settleTasks);
       settleTasks.push(() => this.#reportSettled(newContent), this.#beginSettling());
     });
+    // A swap that inserts nothing has no event of its own. The app's handlers run after this one.
+    listen("htmx:after:swap", ({ detail: { ctx } }) => saves.has(ctx) && this.#endInserting());
     listen("htmx:finally:request", ({ detail: { ctx } }) => {
       const save = saves.get(ctx);
       if (save) this.#endRequest(ctx, ctx.response?.status, save);
@@ -343,6 +343,7 @@ export class Libraries {
     this.#hasInserted = true;
     this.#onInserted(records.filter(({ target }) => !mayBeRefused || !contains(form, target)));
 
+    // This misses an ID that the page has twice. htmx 2 then copies from the element that stays.
     const removed = findWithIDs(removedBy(records));
     const oldIDs = new Set(removed.filter((element) => !element.isConnected).map(idOf));
     for (const element of findWithIDs(addedBy(records))) {
@@ -350,7 +351,10 @@ export class Libraries {
     }
   }
 
-  /** @param {Node[]} content - in which htmx has restored the attributes of the response */
+  /**
+   * Reports the new elements whose own attributes htmx has restored.
+   * @param {Node[]} content
+   */
   #reportSettled(content) {
     this.#onSettled(findWithIDs(content).filter((element) => this.#unsettled.delete(element)));
   }
@@ -383,6 +387,14 @@ function isInPhase(target, phase) {
   const name = Reflect.get(window, "htmx")?.config?.[phase + "Class"] ?? "htmx-" + phase;
   return matches(target, "." + CSS.escape(name));
 }
+
+/**
+ * Reports whether the element observes the page until a swap of htmx 4 has happened. A deletion
+ * needs that only if it is delayed. During a view transition, the app's changes would count too.
+ * @param {{ swapSpec?: { style?: string, swap?: unknown } }} task
+ */
+const isAwaited = ({ swapSpec }) =>
+  swapSpec?.style === "delete" ? !!swapSpec.swap : swapSpec?.style !== "none";
 
 /** @type {(nodes: Node[]) => Element[]} */
 const findWithIDs = (nodes) => nodes.flatMap((node) => findAll(node, "[id]"));
