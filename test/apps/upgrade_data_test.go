@@ -98,6 +98,7 @@ func thirdRelease(t *testing.T) release {
 func forEachRelease(t *testing.T, test func(t *testing.T, r release)) {
 	t.Parallel()
 	t.Run("latest", func(t *testing.T) { test(t, latestRelease(t)) })
+	t.Run("0.11.0", func(t *testing.T) { test(t, release{server.Release(t, "0.11.0"), []string{"alice"}}) })
 	t.Run("0.10.0", func(t *testing.T) { test(t, release{server.Release(t, "0.10.0"), []string{"alice"}}) })
 	t.Run("0.9.0", func(t *testing.T) { test(t, release{server.Release(t, "0.9.0"), []string{"alice"}}) })
 	t.Run("0.8.0", func(t *testing.T) { test(t, release{server.Release(t, "0.8.0"), []string{"alice"}}) })
@@ -161,6 +162,7 @@ func TestIndexErasuresAndPrioritiesSurviveAChangeOfVersion(t *testing.T) {
 		})
 	}
 	t.Run("upgrade", func(t *testing.T) { check(t, server.Released(t), testkit.BinaryPath()) })
+	t.Run("0.11.0", func(t *testing.T) { check(t, server.Release(t, "0.11.0"), testkit.BinaryPath()) })
 	t.Run("0.10.0", func(t *testing.T) { check(t, server.Release(t, "0.10.0"), testkit.BinaryPath()) })
 	t.Run("0.9.0", func(t *testing.T) { check(t, server.Release(t, "0.9.0"), testkit.BinaryPath()) })
 	t.Run("0.8.0", func(t *testing.T) { check(t, server.Release(t, "0.8.0"), testkit.BinaryPath()) })
