@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"gopush/internal/base/parallel"
+	"gopush/internal/cli/freeport"
 	"gopush/internal/cluster/ring"
-	"gopush/internal/tool/freeport"
 )
 
 // cluster is a subject of several gopush nodes that share one in-memory redis-server. Each run

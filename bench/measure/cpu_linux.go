@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"gopush/internal/tool/localpg"
+	"gopush/internal/cli/localpg"
 )
 
 // cpuTimes holds the CPU times that the processes of a server have used up to one moment.

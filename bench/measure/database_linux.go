@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"gopush/internal/tool/freeport"
-	"gopush/internal/tool/localpg"
+	"gopush/internal/cli/freeport"
+	"gopush/internal/cli/localpg"
 )
 
 // database is a PostgreSQL server that a measurement has started. Its methods connect directly, not

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"gopush/internal/tool/freeport"
+	"gopush/internal/cli/freeport"
 )
 
 // peer is a third-party server that gopush is compared with. The files peer_NAME.go define the

@@ -75,7 +75,7 @@ var storePaths = map[string][]storePath{
 // BenchmarkRoundTrips measures the requests per second of each path to a Redis that is 1 or 5 ms
 // away, with 1, 64 and 512 requests in flight. BENCH_BINARY names another binary to measure.
 //
-//	go test ./internal/tool/bench -run '^$' -bench RoundTrips -benchtime 1x
+//	go test ./bench/measure -run '^$' -bench RoundTrips -benchtime 1x
 func BenchmarkRoundTrips(b *testing.B) {
 	binary := os.Getenv("BENCH_BINARY")
 	if binary == "" {

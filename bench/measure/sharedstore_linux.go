@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"gopush/internal/tool/localpg"
+	"gopush/internal/cli/localpg"
 )
 
 // sharedStore is a Redis or PostgreSQL server in which the subject (the server that is being

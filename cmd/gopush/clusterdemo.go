@@ -7,8 +7,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"gopush/internal/cli/demo"
 	"gopush/internal/config"
-	"gopush/internal/tool/demo"
 )
 
 type clusterDemoCmd struct {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"gopush/internal/tool/demo"
+	"gopush/internal/cli/demo"
 )
 
 type demoCmd struct {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"gopush/internal/cli/centrifugo"
 	"gopush/internal/config"
-	"gopush/internal/tool/centrifugo"
 )
 
 type importCmd struct {

@@ -14,8 +14,8 @@ import (
 	"github.com/alecthomas/kong"
 
 	"gopush/internal/admin"
+	"gopush/internal/cli/setup"
 	"gopush/internal/config"
-	"gopush/internal/tool/setup"
 )
 
 type initCmd struct {

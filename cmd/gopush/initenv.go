@@ -7,8 +7,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"gopush/internal/cli/setup"
 	"gopush/internal/config"
-	"gopush/internal/tool/setup"
 )
 
 // printEnvironment prints the variables of a node for a container platform. Only these go to

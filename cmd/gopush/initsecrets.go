@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"gopush/internal/cli/setup"
 	"gopush/internal/config"
-	"gopush/internal/tool/setup"
 )
 
 // addSecrets creates the secret files that an existing configuration lacks.

@@ -15,14 +15,14 @@ import (
 
 // asyncResult records the receipts that Hub.Start passes to its callback.
 type asyncResult struct {
-	receipts chan []message.Receipt
+	receipts chan []message.Result
 	// gets a value for each call of Sink.Flush that follows the callback of Start
 	flushed chan bool
 	isDone  atomic.Bool
 }
 
 func newAsyncResult(s *sink) *asyncResult {
-	l := &asyncResult{receipts: make(chan []message.Receipt, 1), flushed: make(chan bool, 100)}
+	l := &asyncResult{receipts: make(chan []message.Result, 1), flushed: make(chan bool, 100)}
 	s.onFlush = func() {
 		if l.isDone.Load() {
 			l.flushed <- true
@@ -31,7 +31,7 @@ func newAsyncResult(s *sink) *asyncResult {
 	return l
 }
 
-func (l *asyncResult) done(r []message.Receipt) {
+func (l *asyncResult) done(r []message.Result) {
 	l.isDone.Store(true)
 	l.receipts <- r
 }
@@ -46,7 +46,7 @@ func TestStartReturnsImmediateReceipts(t *testing.T) {
 	<-flushes
 
 	pushes := []message.Push{push("k", "a", 0), push("nobody", "b", 0), push("", "c", 0)}
-	got, posted := h.Start(sinks[0].id, pushes, func([]message.Receipt) { t.Error("the callback was called, too") })
+	got, posted := h.Start(sinks[0].id, pushes, func([]message.Result) { t.Error("the callback was called, too") })
 	if len(got) != 3 || got[0].Subscribers != 1 || got[0].Err != nil || got[1].Err != nil || got[2].Err == nil {
 		t.Errorf("Start = %+v, want a receipt with one subscriber, one with none, and an error", got)
 	}
@@ -145,7 +145,7 @@ func TestStartedPushesOfAKeyKeepTheirOrder(t *testing.T) {
 	wg.Add(calls)
 	for i := range calls {
 		expire := time.Duration(i*7%3) * time.Minute
-		done := func([]message.Receipt) { wg.Done() }
+		done := func([]message.Result) { wg.Done() }
 		got, posted := h.Start(sinks[0].id, []message.Push{push("k", fmt.Sprint(i), expire)}, done)
 		if got != nil {
 			wg.Done()
@@ -163,7 +163,7 @@ func TestStartedPushesOfAKeyKeepTheirOrder(t *testing.T) {
 func TestAStartedPushAllocatesItsCall(t *testing.T) {
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	pushes := []message.Push{push("nobody", "a", 0)}
-	done := func([]message.Receipt) {}
+	done := func([]message.Result) {}
 	if n := testing.AllocsPerRun(1000, func() { h.Start(sinks[0].id, pushes, done) }); n > 1 {
 		t.Errorf("%v allocations, want at most 1", n)
 	}

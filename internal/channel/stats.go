@@ -58,7 +58,7 @@ func (s *Stats) LastFailure() error {
 }
 
 // count increments the counters for the outcome of one push, which r describes.
-func (s *Stats) count(r *message.Receipt) {
+func (s *Stats) count(r *message.Result) {
 	switch {
 	case r.Duplicate:
 		s.Duplicates.Add(1)

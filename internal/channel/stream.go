@@ -20,7 +20,7 @@ type Streams interface {
 	// Otherwise it returns nil, and the hub calls Serve.
 	Prepare(request *message.Push) message.StreamWrite
 	// Serve answers a request, and may block until ctx ends. It stores messages by calling "write".
-	Serve(ctx context.Context, request *message.Push, write func(message.Push) message.Receipt) message.Receipt
+	Serve(ctx context.Context, request *message.Push, write func(message.Push) message.Result) message.Result
 	// FirstID returns the ID of the first message of a stream, or 0 if the stream is deleted or has
 	// expired.
 	FirstID(ctx context.Context, key string) (int64, error)
@@ -68,7 +68,7 @@ func (s *streamRequest) finish(p *pendingPush) (isAnswered bool) {
 func (h *Hub) serveStreamRequest(p *pendingPush, request *message.Push) {
 	ctx, cancel := context.WithTimeout(context.Background(), h.cfg.StoreTimeout)
 	defer cancel()
-	*p.receipt = h.features.Streams.Serve(ctx, request, func(push message.Push) message.Receipt {
+	*p.receipt = h.features.Streams.Serve(ctx, request, func(push message.Push) message.Result {
 		// The receipt of the request is counted in h.Stats, so this push must not be counted there.
 		return h.publish(nil, []message.Push{push})[0]
 	})

@@ -226,8 +226,8 @@ func TestUnadmittedNodeRejectsForwardedPushes(t *testing.T) {
 		// Register n1 although it was not admitted, so that n2 has a link to it.
 		b.change(func() { b.nodes = append(b.nodes, idle.registry.self) })
 		waitFor(t, "a link", func() bool { l := n.links.To("n1"); return l != nil && l.Up() && n.Ring() != nil })
-		result := make(chan []message.Receipt, 1)
-		n.links.To("n1").Publish([]message.Push{storedPush("k", "x", "")}, func(r []message.Receipt) { result <- r })
+		result := make(chan []message.Result, 1)
+		n.links.To("n1").Publish([]message.Push{storedPush("k", "x", "")}, func(r []message.Result) { result <- r })
 		if r := (<-result)[0]; !errors.Is(r.Err, message.ErrUnavailable) || !strings.Contains(r.Err.Error(), "not admitted") {
 			t.Errorf("push = %v", r.Err)
 		}

@@ -161,7 +161,7 @@ func TestPushWaitsUntilNodeIsInRing(t *testing.T) {
 		n := b.start(t, sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}, "n1", func(cfg *cluster.Config) {
 			cfg.Registry.(*registryView).setReporting(false)
 		})
-		pushed := make(chan message.Receipt)
+		pushed := make(chan message.Result)
 		go func() { pushed <- n.push(t, "key", "x", time.Minute) }()
 		select {
 		case r := <-pushed:

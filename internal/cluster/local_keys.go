@@ -27,7 +27,7 @@ func (o *localKeys) Attach(s channel.Sink) channel.SinkID {
 
 // Start implements link.Keys. It rejects forwarded pushes while this node is not admitted to the
 // cluster, because this node might store the messages where the other nodes cannot find them.
-func (o *localKeys) Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
+func (o *localKeys) Start(from channel.SinkID, pushes []message.Push, done func([]message.Result)) ([]message.Result, channel.SinkSet) {
 	if !o.cluster.acceptsForwarded.Load() {
 		return failedReceipts(len(pushes), fmt.Errorf("%w: node %s is not admitted to the cluster", errNoNodes, o.cluster.name)), 0
 	}

@@ -16,9 +16,9 @@ import (
 const maxPushWait = 7 * time.Second
 
 // startPush starts pushes as an event loop does, and returns a channel for their receipts.
-func (n *node) startPush(pushes ...message.Push) <-chan []message.Receipt {
-	result := make(chan []message.Receipt, 1)
-	receipts, posted := n.Start(n.sink.id, pushes, func(r []message.Receipt) { result <- r })
+func (n *node) startPush(pushes ...message.Push) <-chan []message.Result {
+	result := make(chan []message.Result, 1)
+	receipts, posted := n.Start(n.sink.id, pushes, func(r []message.Result) { result <- r })
 	n.Flush(posted)
 	if receipts != nil {
 		result <- receipts
@@ -58,7 +58,7 @@ func TestWaitingPushesKeepTheirOrder(t *testing.T) {
 						nodes[1].subscribe(t, key)
 					}
 				}
-				var results []<-chan []message.Receipt
+				var results []<-chan []message.Result
 				want := ""
 				for i := range 300 {
 					if i == 100 && ending == "the keys move" {
@@ -139,7 +139,7 @@ func TestWaitingPushesHaveLimitedMemory(t *testing.T) {
 		nodes, keys, _ := startWithCutOwner(t)
 		push := message.Push{Key: keys[2], Payload: make([]byte, 1<<20)}
 		for round := range 2 {
-			var waiting []<-chan []message.Receipt
+			var waiting []<-chan []message.Result
 			for range 100 {
 				if result := nodes[0].startPush(push); len(result) == 0 {
 					waiting = append(waiting, result)

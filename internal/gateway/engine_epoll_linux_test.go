@@ -55,8 +55,8 @@ func TestTurnLimitsInputOfPublisher(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pusher := func(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
-		return []message.Push{{Key: "k"}}, func(dst []byte, _ []message.Receipt, _ bool) []byte { return dst }
+	pusher := func(*http1.Request) ([]message.Push, func([]byte, []message.Result, bool) []byte) {
+		return []message.Push{{Key: "k"}}, func(dst []byte, _ []message.Result, _ bool) []byte { return dst }
 	}
 	ln.ServePushes(func(trust.Caller, string) Pusher { return pusher })
 	c, err := net.Dial("tcp", ln.Addr().String())

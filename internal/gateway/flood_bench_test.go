@@ -22,9 +22,9 @@ const (
 		"X-Content-Type-Options: nosniff\r\nDate: Mon, 23 Nov 2026 00:00:00 GMT\r\n\r\n{}"
 )
 
-func floodPusher(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
+func floodPusher(*http1.Request) ([]message.Push, func([]byte, []message.Result, bool) []byte) {
 	pushes := []message.Push{{Key: "k", Payload: []byte("hello")}}
-	return pushes, func(dst []byte, _ []message.Receipt, _ bool) []byte { return append(dst, floodAnswer...) }
+	return pushes, func(dst []byte, _ []message.Result, _ bool) []byte { return append(dst, floodAnswer...) }
 }
 
 // flood sends n pushes without waiting for their answers, and returns when all have been answered.

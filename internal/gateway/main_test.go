@@ -9,7 +9,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/access/authority"
-	"gopush/internal/clients"
+	"gopush/internal/actions"
 	"gopush/internal/gateway"
 	"gopush/internal/message/grant"
 	"gopush/internal/namespace"
@@ -33,7 +33,7 @@ const jwtSecret = "a secret of at least thirty-two bytes"
 
 // newGuard implements gateway.NewAccess. It also accepts JWTs that are signed with jwtSecret, and
 // has banned the user "banned".
-func newGuard(tokens *auth.Tokens) *clients.Guard {
+func newGuard(tokens *auth.Tokens) *actions.Guard {
 	verifier, err := auth.NewJWT(auth.JWTConfig{HMACSecret: []byte(jwtSecret), Now: time.Now})
 	if err != nil {
 		panic(err)
@@ -49,7 +49,7 @@ func newGuard(tokens *auth.Tokens) *clients.Guard {
 		tokens.Removals = issuer.Removals
 		tokens.AcceptJWTs(verifier)
 	}
-	return &clients.Guard{
+	return &actions.Guard{
 		Authority:  issuer,
 		Tokens:     tokens,
 		Log:        slog.New(slog.DiscardHandler),

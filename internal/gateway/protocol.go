@@ -68,7 +68,7 @@ type Step struct {
 	Push []message.Push
 	// Answer appends the answer for the pushes in the field Push. If Answer is nil, no answer is
 	// sent. The argument "last" is true if the connection is closed after this answer.
-	Answer func(dst []byte, receipts []message.Receipt, last bool) []byte
+	Answer func(dst []byte, receipts []message.Result, last bool) []byte
 
 	// Work runs on a goroutine and may block. It appends the answer to dst. If it also returns a
 	// function, the event loop calls that function afterwards. If Read returned 0 for this request,

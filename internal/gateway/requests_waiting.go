@@ -12,7 +12,7 @@ import (
 
 // waitingKeys is implemented by Keys whose pushes may wait for an owner.
 type waitingKeys interface {
-	StartFor(caller message.Caller, from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet)
+	StartFor(caller message.Caller, from channel.SinkID, pushes []message.Push, done func([]message.Result)) ([]message.Result, channel.SinkSet)
 }
 
 // Unordered is a Protocol whose answers to pushes may be sent in any order, because they identify
@@ -24,7 +24,7 @@ type Unordered interface {
 }
 
 // start starts the pushes of a call of c. See Keys.Start.
-func (call *call) start(l *loop, c *conn, pushes []message.Push) ([]message.Receipt, channel.SinkSet) {
+func (call *call) start(l *loop, c *conn, pushes []message.Push) ([]message.Result, channel.SinkSet) {
 	keys, mayWait := l.g.cfg.Keys.(waitingKeys)
 	if !mayWait {
 		return l.g.cfg.Keys.Start(l.id, pushes, call.postReceiptsFunc)

@@ -87,8 +87,8 @@ type Trim struct {
 	MinID int64 // remove the messages with a lower ID
 }
 
-// Receipt is the result of a Push.
-type Receipt struct {
+// Result is the outcome of a Push.
+type Result struct {
 	ID     int64 // the message ID; meaningless if Err is set
 	Stored bool  // the message is stored durably, and survives a crash of the process
 	// Duplicate means that a push with the same idempotency key was stored before. ID is the ID of

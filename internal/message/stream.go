@@ -11,7 +11,7 @@ const (
 	StreamNext  StreamKind = 2 // continues a stream
 	StreamEnd   StreamKind = 3 // deletes a stream; the message is emitted, but not kept
 	// StreamRequest marks a push that is not a message yet. It asks the key's owner to change the
-	// stream, and is answered in Receipt.Answer.
+	// stream, and is answered in Result.Answer.
 	StreamRequest StreamKind = 4
 )
 
@@ -50,7 +50,7 @@ type StreamWrite interface {
 	Push() *Push
 	// Finish is called once with the receipt of the push, and turns it into the receipt of the
 	// request. It is called with locks held, so it must neither block nor call the hub.
-	Finish(*Receipt)
+	Finish(*Result)
 }
 
 // Errors that keep streams and ordinary keys apart.

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"gopush/internal/actions"
 	"gopush/internal/channel"
-	"gopush/internal/clients"
 	"gopush/internal/message"
 	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/protocol/centrifuge/serverapi"
@@ -15,8 +15,8 @@ import (
 )
 
 // openClients returns the service that carries out the requests of Centrifuge and Pusher clients.
-func (n *features) openClients() *clients.Service {
-	return clients.New(clients.Config{
+func (n *features) openClients() *actions.Service {
+	return actions.New(actions.Config{
 		Guard:             n.access.guard,
 		Gateway:           n.gateway,
 		Keys:              n.keys,
@@ -34,7 +34,7 @@ func (n *features) openClients() *clients.Service {
 }
 
 // openCentrifuge returns the protocol that serves the Centrifuge SDKs.
-func (n *features) openCentrifuge(clients *clients.Service) *centrifuge.Protocol {
+func (n *features) openCentrifuge(clients *actions.Service) *centrifuge.Protocol {
 	cfg := centrifuge.Config{
 		Clients:   clients,
 		Keys:      n.keys,
@@ -68,7 +68,7 @@ func (r backlogReader) read(ctx context.Context, key string, after int64) (messa
 }
 
 // openServerAPI returns Centrifugo's server API.
-func (n *features) openServerAPI(clients *clients.Service, protocol *centrifuge.Protocol) *serverapi.API {
+func (n *features) openServerAPI(clients *actions.Service, protocol *centrifuge.Protocol) *serverapi.API {
 	instance := rand.Text()
 	cfg := serverapi.Config{
 		Nodes:      n.peers(),

@@ -49,12 +49,12 @@ func (n *core) newKeyService(versions *versions.Service, streams *streams.Servic
 }
 
 // Publish keeps the scheduled pushes until they are due, and passes the others to publishNow.
-func (k *keyService) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+func (k *keyService) Publish(ctx context.Context, pushes []message.Push) []message.Result {
 	return k.schedules.Publish(ctx, pushes)
 }
 
 // publishNow applies pushes that are due. They may replace or edit messages.
-func (k *keyService) publishNow(ctx context.Context, pushes []message.Push) []message.Receipt {
+func (k *keyService) publishNow(ctx context.Context, pushes []message.Push) []message.Result {
 	return k.versions.Publish(ctx, k.keyOwners, pushes)
 }
 

@@ -25,17 +25,17 @@ type LoopRoute struct {
 
 // A LoopAnswer appends the headers of a response without a body to dst, each with its line ending.
 // If it returns an error, the client gets an error response instead.
-type LoopAnswer func(dst []byte, receipt message.Receipt) (headers []byte, status int, err error)
+type LoopAnswer func(dst []byte, receipt message.Result) (headers []byte, status int, err error)
 
 // loopPusher is the type of the result of AdminHandler.Pushes.
-type loopPusher = func(r *http1.Request) ([]message.Push, func(dst []byte, receipts []message.Receipt, last bool) []byte)
+type loopPusher = func(r *http1.Request) ([]message.Push, func(dst []byte, receipts []message.Result, last bool) []byte)
 
 // PushesWith returns a function that is like Pushes, but whose handlers also serve rt.
 func (h *AdminHandler) PushesWith(rt LoopRoute) func(from trust.Caller, peer string) loopPusher {
 	route := &loopRoute{rt, h, []byte(strings.TrimSuffix(rt.Path, "{key}")), h.cfg.Metrics.loopMetricsFor(rt.Path)}
 	return func(from trust.Caller, peer string) loopPusher {
 		other := h.Pushes(from, peer)
-		return func(r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
+		return func(r *http1.Request) ([]message.Push, func([]byte, []message.Result, bool) []byte) {
 			if !bytes.HasPrefix(r.Path, route.prefix) {
 				return other(r)
 			}
@@ -52,7 +52,7 @@ type loopRoute struct {
 	metrics loopMetrics
 }
 
-func (rt *loopRoute) handle(c caller, r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
+func (rt *loopRoute) handle(c caller, r *http1.Request) ([]message.Push, func([]byte, []message.Result, bool) []byte) {
 	startedAt := time.Now()
 	key, ok := rt.admin.decodeKey(r.Path[len(rt.prefix):])
 	if !ok || hasDotOrEmptySegment(key) || len(r.Body) > rt.admin.cfg.Settings().MaxMessageBytes || rt.admin.checkAccess(c, apiKeyAccess) != nil {
@@ -62,7 +62,7 @@ func (rt *loopRoute) handle(c caller, r *http1.Request) ([]message.Push, func([]
 	if answer == nil {
 		return nil, nil
 	}
-	return []message.Push{push}, func(dst []byte, receipts []message.Receipt, last bool) []byte {
+	return []message.Push{push}, func(dst []byte, receipts []message.Result, last bool) []byte {
 		now := time.Now()
 		dst, status := rt.appendResponse(dst, answer, receipts[0], rt.admin.dates.format(now), last)
 		rt.metrics.observe(status, now.Sub(startedAt))
@@ -80,7 +80,7 @@ func hasDotOrEmptySegment(key string) bool {
 	return false
 }
 
-func (rt *loopRoute) appendResponse(dst []byte, answer LoopAnswer, receipt message.Receipt, date string, last bool) (_ []byte, status int) {
+func (rt *loopRoute) appendResponse(dst []byte, answer LoopAnswer, receipt message.Result, date string, last bool) (_ []byte, status int) {
 	start := len(dst)
 	dst, status, err := answer(dst, receipt)
 	if err != nil {

@@ -346,7 +346,7 @@ func TestLoopPushAllocations(t *testing.T) {
 	n := newMeteredNode()
 	pusher := loopback.admin(n.Config).connectionHandler("127.0.0.1:5")
 	raw := []byte(postRequest("/v1/push/some-key?expire=0", "hello"))
-	receipts := []message.Receipt{{ID: firstID}}
+	receipts := []message.Result{{ID: firstID}}
 	dst := make([]byte, 0, 1<<10)
 	var r http1.Request
 	got := testing.AllocsPerRun(1000, func() {
@@ -363,7 +363,7 @@ func BenchmarkPlainPush(b *testing.B) {
 	n := newMeteredNode()
 	pusher := loopback.admin(n.Config).connectionHandler("127.0.0.1:5")
 	raw := []byte(postRequest("/v1/push/some-key?expire=0", "hello"))
-	receipts := []message.Receipt{{ID: firstID}}
+	receipts := []message.Result{{ID: firstID}}
 	var dst []byte
 	var r http1.Request
 	b.ReportAllocs()

@@ -13,7 +13,7 @@ import (
 // The routes need no code for this:
 //
 //   - A route for backends reserves memory when the API key has been checked.
-//   - A route for clients reserves memory when package clients grants access. So neither a refused
+//   - A route for clients reserves memory when package actions grants access. So neither a refused
 //     client nor a slow hook holds any.
 //   - A route for operators must work while the memory is in use, so only the number of its
 //     concurrent requests is limited. The same holds for a route with HasShortAnswer.

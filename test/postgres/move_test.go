@@ -10,10 +10,10 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"gopush/internal/cli/localpg"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 	"gopush/internal/testkit/testenv"
-	"gopush/internal/tool/localpg"
 )
 
 // upgradeVariable names the environment variable with the directory of the PostgreSQL programs to

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"gopush/internal/cli/freeport"
 	"gopush/internal/testkit/server"
-	"gopush/internal/tool/freeport"
 )
 
 // nodeFlags returns the flags that all nodes share, apart from addresses and the store.

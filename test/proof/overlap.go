@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"gopush/internal/cli/localpg"
 	"gopush/internal/testkit/server"
-	"gopush/internal/tool/localpg"
 )
 
 // NewOverlap returns a topology of two nodes without a cluster that share a store, as in a deploy

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"gopush/internal/base/sleep"
+	"gopush/internal/cli/localpg"
 	"gopush/internal/testkit/server"
-	"gopush/internal/tool/localpg"
 )
 
 // Replication says whether commits wait for the standby. The values are those of the column

@@ -48,12 +48,12 @@ var mayImport = map[string]string{
 	"web":       "access namespace sdk wire",
 	"feature":   "access gateway namespace peers store web",
 	"admin":     "access channel cluster/link feature gateway namespace peers store web wire",
-	"clients":   "access feature gateway namespace store web",
-	"protocol":  "access clients feature gateway namespace peers store web wire",
+	"actions":   "access feature gateway namespace store web",
+	"protocol":  "access actions feature gateway namespace peers store web wire",
 	"config":    "access/jwtkey namespace store/pg",
-	"node":      "access admin channel clients cluster config feature gateway namespace peers protocol store web testkit/fault",
-	"tool":      "client cluster/ring packaging wire",
-	"testkit":   "client cluster/ring packaging tool",
+	"node":      "access admin channel actions cluster config feature gateway namespace peers protocol store web testkit/fault",
+	"cli":       "client cluster/ring packaging wire",
+	"testkit":   "client cluster/ring packaging cli",
 
 	// These packages open what the settings name, and may import more than the rest of their group.
 	"config/jwtkeys": "access/auth",
@@ -65,8 +65,8 @@ var mayImport = map[string]string{
 	"sdk":       "",
 
 	"client": "wire",
-	"cmd":    "admin client cluster/etcd cluster/ring web/profiles config feature node peers store tool",
-	"test":   "client cluster/ring testkit tool",
+	"cmd":    "admin client cluster/etcd cluster/ring web/profiles config feature node peers store cli",
+	"test":   "client cluster/ring testkit cli",
 
 	// The simulation runs nodes inside its own process.
 	"test/simulation":          "config feature/events node store",
@@ -132,11 +132,11 @@ var onlyNamedBy = map[string]string{
 	".Affect":                          "access/authority message/grant",
 	// These places hold credentials, so they describe clients.
 	"grant.Request grant.NewRequest grant.Backend grant.Signed gateway.JoinAccess .JoinAccess .GrantRequest.IsServerSide": `access/authority
-		message/grant clients gateway feature/notify/devices/credential.go feature/notify/audience/access.go
+		message/grant actions gateway feature/notify/devices/credential.go feature/notify/audience/access.go
 		protocol/redis/command/guard.go protocol/redis/command/keyring.go`,
 	// These places verify credentials, or restore those that they have stored.
 	"message.ConnectionToken message.HookAnswer message.BareHookAnswer message.KeyJWT message.RegisteredToken": `access/auth
-		access/authority clients gateway/tokens_packed.go feature/notify/devices/credential.go
+		access/authority actions gateway/tokens_packed.go feature/notify/devices/credential.go
 		feature/notify/audience/access.go protocol/redis/command/connection_commands.go`,
 	// These places also serve admin listeners.
 	"grant.ForBackend grant.OnBehalfOf": `access/authority feature/presence/route.go feature/inbox/notices_late.go
@@ -155,7 +155,7 @@ func TestOnlyTheAuthorityGrantsAccess(t *testing.T) {
 		}
 		for names, places := range onlyNamedBy {
 			if isOneOf(node, names) && !isBelow(file, places) {
-				t.Errorf("%s uses %s; get a grant from package clients instead", file, types.ExprString(node.(ast.Expr)))
+				t.Errorf("%s uses %s; get a grant from package actions instead", file, types.ExprString(node.(ast.Expr)))
 			}
 		}
 		return true
@@ -182,7 +182,7 @@ func TestKeysAreUsedWithAGrant(t *testing.T) {
 	t.Parallel()
 	inspectProduct(t, func(file string, node ast.Node) bool {
 		if _, isFile := node.(*ast.File); isFile {
-			return isBelow(file, "clients feature protocol web") && !isBelow(file, withoutClients+" "+belowAGrant)
+			return isBelow(file, "actions feature protocol web") && !isBelow(file, withoutClients+" "+belowAGrant)
 		}
 		call, isCall := node.(*ast.CallExpr)
 		if isCall && isOneOf(call.Fun, keyOperations) {

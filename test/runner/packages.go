@@ -22,7 +22,7 @@ var (
 		"internal/store/pg", "internal/store/postgres", "internal/store/redis", "internal/store/transfer",
 		"internal/feature/outbox", "internal/feature/simulation",
 		// These packages are tools.
-		"gopushtest", "internal/testkit/...", "internal/tool/...", "test/mutation", "test/runner",
+		"gopushtest", "internal/testkit/...", "internal/cli/...", "test/mutation", "test/runner",
 		// These packages have the end-to-end tests of features.
 		"test/admin", "test/apps",
 		// These packages are expensive to compile and test, and are not part of the core.
@@ -32,7 +32,7 @@ var (
 	// quickFirst lists the packages that the quick run tests first. End-to-end tests, which mostly
 	// wait, alternate with tests that mostly compute.
 	quickFirst = []string{
-		"internal/gateway", "internal/store/pebble", "test/node", "internal/tool/bench", "test/apps",
+		"internal/gateway", "internal/store/pebble", "test/node", "bench/measure", "test/apps",
 		"test/clients", "cmd/gopush", "test/admin", "internal/node", "test/access", "test/limits",
 	}
 
@@ -59,7 +59,7 @@ var (
 	// sequential has the packages that start no goroutines, so they do not need the race detector.
 	sequential = []string{
 		"test/repository", "internal/config", "internal/cluster/ring", "internal/namespace",
-		"internal/tool/centrifugo", "internal/wire/...",
+		"internal/cli/centrifugo", "internal/wire/...",
 	}
 
 	// shortenedByRace has the packages that run fewer rounds with the race detector. They also run
@@ -72,7 +72,7 @@ var (
 	raceFirst = []string{
 		"internal/cluster/instore", "internal/gateway", "internal/cluster/zookeeper",
 		"internal/store/pebble", "internal/cluster/etcd", "internal/store/redis",
-		"internal/store/postgres", "internal/store/transfer", "internal/tool/bench",
+		"internal/store/postgres", "internal/store/transfer", "bench/measure",
 	}
 )
 

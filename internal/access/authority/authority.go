@@ -5,7 +5,7 @@
 //	  ^                                                                               ├─> refusal
 //	  └────────────────── the answer of the subscribe hook <─ Ask <─ ErrAsk <─────────┘
 //
-// Package clients and the Redis keyring hold the credentials. Hooks have their own workers, so a
+// Package actions and the Redis keyring hold the credentials. Hooks have their own workers, so a
 // slow backend cannot delay reads of the store or the admission of other clients.
 //
 // # How access ends
@@ -16,11 +16,11 @@
 // A subscription keeps no grant, so that a delivery checks nothing. These files end it:
 //
 //   - gateway/tokens.go, when a token or a hook's answer expires. For the connections and hooks of
-//     the Centrifuge protocol, clients/expiry.go does so.
+//     the Centrifuge protocol, actions/expiry.go does so.
 //   - channel/kick.go, when a token is revoked or a key's clients are kicked.
-//   - clients/recheck.go, when a reload changes the rules or withdraws a signing key.
+//   - actions/recheck.go, when a reload changes the rules or withdraws a signing key.
 //   - feature/users/revoke.go, when a user is banned or erased.
-//   - clients/control.go, when a user is removed from a key.
+//   - actions/control.go, when a user is removed from a key.
 //   - gateway/fence.go, when the node loses its serving lease.
 package authority
 

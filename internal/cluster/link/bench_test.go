@@ -22,7 +22,7 @@ func BenchmarkForward(b *testing.B) {
 			for i := range pushes {
 				pushes[i] = message.Push{Key: fmt.Sprint("user/", i), Payload: payload}
 			}
-			done := func(r []message.Receipt) {
+			done := func(r []message.Result) {
 				if r[0].Err != nil {
 					b.Error(r[0].Err)
 				}
@@ -78,7 +78,7 @@ func BenchmarkForwardAlone(b *testing.B) {
 	b.ReportAllocs()
 	end := reportCPU(b)
 	for b.Loop() {
-		to.Publish(pushes, func([]message.Receipt) { answered <- struct{}{} })
+		to.Publish(pushes, func([]message.Result) { answered <- struct{}{} })
 		<-answered
 	}
 	end(b.N)

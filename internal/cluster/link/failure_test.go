@@ -130,10 +130,10 @@ func TestCutAtAnyInstantAnswersEachCallOnce(t *testing.T) {
 		p.bytesUntilCut.Store(int64(rand.N(30000)))
 		var wg sync.WaitGroup
 		var answered [calls]atomic.Int32
-		var answers [calls]message.Receipt
+		var answers [calls]message.Result
 		for i := range calls {
 			wg.Add(1)
-			to.Publish([]message.Push{{Key: "k", Payload: []byte("p"), Expire: time.Hour}}, func(r []message.Receipt) {
+			to.Publish([]message.Push{{Key: "k", Payload: []byte("p"), Expire: time.Hour}}, func(r []message.Result) {
 				answers[i] = r[0]
 				if answered[i].Add(1) == 1 {
 					wg.Done()
@@ -239,7 +239,7 @@ func TestPushesBeyondQueueLimitFailImmediately(t *testing.T) {
 	two.keys.setMute(true)
 	answers := make(chan error, 100)
 	for range 20 {
-		to.Publish([]message.Push{{Key: "k", Payload: make([]byte, 100<<10)}}, func(r []message.Receipt) { answers <- r[0].Err })
+		to.Publish([]message.Push{{Key: "k", Payload: make([]byte, 100<<10)}}, func(r []message.Result) { answers <- r[0].Err })
 	}
 	for range 10 {
 		if err := <-answers; !errors.Is(err, message.ErrUnavailable) {

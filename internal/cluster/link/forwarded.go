@@ -65,7 +65,7 @@ func (a *acceptedConn) startCall(c *forwardedCall) {
 
 // sendReceipts queues the results of the call's pushes for the peer. They are written at the next
 // call of sink.Flush. sendReceipts may be called with locks held.
-func (c *forwardedCall) sendReceipts(receipts []message.Receipt) {
+func (c *forwardedCall) sendReceipts(receipts []message.Result) {
 	q := &c.link.queue
 	q.mu.Lock()
 	for from := 0; from < len(receipts); from += maxBatch {
@@ -90,7 +90,7 @@ const (
 	storedBefore = 2 // a message with the same idempotency key was stored before
 )
 
-func appendReceipt(b []byte, r *message.Receipt) []byte {
+func appendReceipt(b []byte, r *message.Result) []byte {
 	if r.Err != nil {
 		b = resp.AppendBulk(b, encodeError(r.Err))
 		return append(b, "$1\r\n0\r\n$1\r\n0\r\n"...)

@@ -66,7 +66,7 @@ type Keys interface {
 
 	// Start, Flush, IsFull and AwaitRoom behave as in channel.Hub. The pushes were forwarded to this
 	// node, which applies them whether or not it owns their keys.
-	Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet)
+	Start(from channel.SinkID, pushes []message.Push, done func([]message.Result)) ([]message.Result, channel.SinkSet)
 	Flush(posted channel.SinkSet)
 	IsFull() bool
 	AwaitRoom()

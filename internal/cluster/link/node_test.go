@@ -41,7 +41,7 @@ func (k *fakeKeys) Attach(s channel.Sink) channel.SinkID {
 	return k.linkSink
 }
 
-func (k *fakeKeys) Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
+func (k *fakeKeys) Start(from channel.SinkID, pushes []message.Push, done func([]message.Result)) ([]message.Result, channel.SinkSet) {
 	k.mu.Lock()
 	mute := k.mute
 	k.mu.Unlock()
@@ -335,10 +335,10 @@ func startPair(t testing.TB, change func(*link.Config)) (one, two *node, to *lin
 }
 
 // publish publishes pushes over a link and returns the receipts.
-func publish(t testing.TB, l *link.Link, pushes ...message.Push) []message.Receipt {
+func publish(t testing.TB, l *link.Link, pushes ...message.Push) []message.Result {
 	t.Helper()
-	done := make(chan []message.Receipt, 1)
-	l.Publish(pushes, func(r []message.Receipt) { done <- r })
+	done := make(chan []message.Result, 1)
+	l.Publish(pushes, func(r []message.Result) { done <- r })
 	select {
 	case receipts := <-done:
 		return receipts
@@ -349,7 +349,7 @@ func publish(t testing.TB, l *link.Link, pushes ...message.Push) []message.Recei
 }
 
 // push publishes directly on the node, without a link.
-func (n *node) push(t testing.TB, pushes ...message.Push) []message.Receipt {
+func (n *node) push(t testing.TB, pushes ...message.Push) []message.Result {
 	t.Helper()
 	receipts := n.keys.Publish(t.Context(), pushes)
 	for _, r := range receipts {

@@ -270,7 +270,7 @@ func FuzzDialled(f *testing.F) {
 		var answered sync.WaitGroup
 		answered.Add(2)
 		for range 2 {
-			to.Publish([]message.Push{{Key: "k"}, {Key: "l"}}, func(r []message.Receipt) {
+			to.Publish([]message.Push{{Key: "k"}, {Key: "l"}}, func(r []message.Result) {
 				if len(r) != 2 {
 					t.Errorf("%d receipts, want 2", len(r))
 				}

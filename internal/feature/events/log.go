@@ -24,7 +24,7 @@ var ErrNotLeader = errors.New("this node does not own the key of the events")
 
 // Publisher pushes messages on this node, without forwarding them. It is the node's hub.
 type Publisher interface {
-	Publish(ctx context.Context, pushes []message.Push) []message.Receipt
+	Publish(ctx context.Context, pushes []message.Push) []message.Result
 }
 
 // Log appends events to Key. It is safe for concurrent use.

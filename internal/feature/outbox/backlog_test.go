@@ -18,7 +18,7 @@ func TestSmallTransactionOvertakesBacklog(t *testing.T) {
 	a.exec("SELECT gopush.push('user-' || n, 'bulk') FROM generate_series(1, 3000) n")
 	a.exec("SELECT gopush.push('user-3000', 'after'), gopush.push('other', 'small')")
 	var pushed recorder
-	a.startRelayWith(func(ctx context.Context, pushes []message.Push) []message.Receipt {
+	a.startRelayWith(func(ctx context.Context, pushes []message.Push) []message.Result {
 		if len(pushed.all()) == 0 { // The first page takes long enough to make this a backlog.
 			a.db.Exec("SELECT pg_sleep(0.05)")
 		}
@@ -93,7 +93,7 @@ func TestCopiedRowsKeepTheirOrder(t *testing.T) {
 	a := newAppOn(t, server.StartPostgres(t).Database)
 	a.exec(`INSERT INTO gopush.outbox (xid, key, payload)
 		SELECT (txid_current() + CASE WHEN n < 1500 THEN 100 ELSE 9000 END)::text::xid8, 'k', n::text::bytea FROM generate_series(1, 1500) n`)
-	a.startRelayWith(func(ctx context.Context, pushes []message.Push) []message.Receipt {
+	a.startRelayWith(func(ctx context.Context, pushes []message.Push) []message.Result {
 		a.db.Exec("DO $$ BEGIN FOR i IN 1 .. 200 LOOP PERFORM txid_current(); COMMIT; END LOOP; END $$")
 		return a.hub.Publish(ctx, pushes)
 	})

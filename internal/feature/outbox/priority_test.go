@@ -27,11 +27,11 @@ func TestEveryFunctionTakesAPriority(t *testing.T) {
 	}
 	a.exec(`SELECT gopush.push($1, $2, tags => '{"a":"b"}', priority => $3)`, "k", `"low"`, "low")
 	var pushed recorder
-	a.startRelayWith(func(_ context.Context, pushes []message.Push) []message.Receipt {
+	a.startRelayWith(func(_ context.Context, pushes []message.Push) []message.Result {
 		for _, p := range pushes {
 			_ = pushed.record(p)
 		}
-		return make([]message.Receipt, len(pushes))
+		return make([]message.Result, len(pushes))
 	})
 	a.waitUntilEmpty()
 	if n := len(pushed.all()); n != 37 {
@@ -76,14 +76,14 @@ func TestPriorityDecidesWhichRowsOvertake(t *testing.T) {
 	a.exec(`SELECT gopush.push('ada', 'earlier', priority => 'low'), gopush.push('ada', 'code', priority => 'high'),
 		gopush.push('ada', 'later', priority => 'low'), gopush.push('user-1', 'behind'), gopush.push('ben', 'plain')`)
 	var pushed recorder
-	a.startRelayWith(func(_ context.Context, pushes []message.Push) []message.Receipt {
+	a.startRelayWith(func(_ context.Context, pushes []message.Push) []message.Result {
 		if len(pushed.all()) == 0 { // The first page takes long enough to make this a backlog.
 			a.db.Exec("SELECT pg_sleep(0.05)")
 		}
 		for _, p := range pushes {
 			_ = pushed.record(p)
 		}
-		return make([]message.Receipt, len(pushes))
+		return make([]message.Result, len(pushes))
 	})
 	a.waitUntilEmpty()
 	all := pushed.payloads()

@@ -112,7 +112,7 @@ func TestCommitDuringPassKeepsItsOrder(t *testing.T) {
 	a.execOn(slow, "SELECT gopush.push('k', '2')")
 	a.exec("SELECT gopush.push('bulk', '1501')")
 	var commit sync.Once
-	a.startRelayWith(func(ctx context.Context, pushes []message.Push) []message.Receipt {
+	a.startRelayWith(func(ctx context.Context, pushes []message.Push) []message.Result {
 		commit.Do(func() {
 			if _, err := slow.Exec(ctx, "COMMIT"); err != nil {
 				t.Error(err)
@@ -175,9 +175,9 @@ func TestOnlyTheRefusedRowIsMovedAside(t *testing.T) {
 	a := newApp(t)
 	a.exec("SELECT gopush.push('k', unnest(ARRAY['1', 'large', '2'])), gopush.push('other', 'x')")
 	a.exec("INSERT INTO gopush.outbox_rejected (rejected, reason, created, key, payload) VALUES (now() - interval '8 days', 'old', now(), 'k', '')")
-	r := a.startRelayWith(func(ctx context.Context, pushes []message.Push) []message.Receipt {
+	r := a.startRelayWith(func(ctx context.Context, pushes []message.Push) []message.Result {
 		if slices.ContainsFunc(pushes, func(p message.Push) bool { return len(p.Payload) > 1 }) {
-			return slices.Repeat([]message.Receipt{{Err: message.ErrTooLarge}}, len(pushes))
+			return slices.Repeat([]message.Result{{Err: message.ErrTooLarge}}, len(pushes))
 		}
 		return a.hub.Publish(ctx, pushes)
 	})
@@ -195,11 +195,11 @@ func TestPagesAreBoundedInBytes(t *testing.T) {
 	t.Parallel()
 	a := newApp(t)
 	a.exec("SELECT gopush.push('k', repeat('x', 1 << 20)) FROM generate_series(1, 10)")
-	r := a.startRelayWith(func(_ context.Context, pushes []message.Push) []message.Receipt {
+	r := a.startRelayWith(func(_ context.Context, pushes []message.Push) []message.Result {
 		if len(pushes) > 4 {
 			t.Errorf("one call has %d messages of 1 MiB, want at most 4", len(pushes))
 		}
-		return make([]message.Receipt, len(pushes))
+		return make([]message.Result, len(pushes))
 	})
 	a.waitUntilEmpty()
 	if got := r.Pushed.Load(); got != 10 {

@@ -15,7 +15,7 @@ func freezeInFirstPush(cfg *outbox.Config, meanwhile func()) {
 	var frozenFor time.Duration
 	publish := cfg.Publish
 	cfg.Now = func() time.Time { return time.Now().Add(frozenFor) }
-	cfg.Publish = func(ctx context.Context, pushes []message.Push) []message.Receipt {
+	cfg.Publish = func(ctx context.Context, pushes []message.Push) []message.Result {
 		if frozenFor == 0 {
 			frozenFor = time.Minute
 			meanwhile()
@@ -55,8 +55,8 @@ func TestFrozenRelayRetractsSchedulesOfAnErasedUser(t *testing.T) {
 	var pushed recorder
 	var retracted [][]byte
 	r := a.startRelay(func(cfg *outbox.Config) {
-		cfg.Publish = func(_ context.Context, pushes []message.Push) []message.Receipt {
-			return []message.Receipt{{Err: pushed.record(pushes[0])}}
+		cfg.Publish = func(_ context.Context, pushes []message.Push) []message.Result {
+			return []message.Result{{Err: pushed.record(pushes[0])}}
 		}
 		freezeInFirstPush(cfg, func() { a.exec("DELETE FROM gopush.outbox") })
 		cfg.ErasedAt = func(context.Context, string) (time.Time, error) { return cfg.Now(), nil }
@@ -120,11 +120,11 @@ func TestFrozenRelayDeletesAMessageWhoseReceiptWasLost(t *testing.T) {
 	a := newApp(t)
 	a.exec("SELECT gopush.push('erased', 'text')")
 	r := a.startRelay(func(cfg *outbox.Config) {
-		cfg.Publish = func(ctx context.Context, pushes []message.Push) []message.Receipt {
+		cfg.Publish = func(ctx context.Context, pushes []message.Push) []message.Result {
 			if receipts := a.hub.Publish(ctx, pushes); receipts[0].Duplicate {
 				return receipts
 			}
-			return []message.Receipt{{Err: message.ErrUnknown}}
+			return []message.Result{{Err: message.ErrUnknown}}
 		}
 		freezeInFirstPush(cfg, func() { a.exec("DELETE FROM gopush.outbox") })
 		cfg.ErasedAt = func(context.Context, string) (time.Time, error) { return cfg.Now(), nil }

@@ -71,8 +71,8 @@ func TestCancellationOvertakesRowsThatTheStoreRefuses(t *testing.T) {
 	t.Parallel()
 	a := newApp(t)
 	var accepted recorder
-	a.startRelayWith(func(_ context.Context, pushes []message.Push) []message.Receipt {
-		receipts, err := make([]message.Receipt, len(pushes)), error(nil)
+	a.startRelayWith(func(_ context.Context, pushes []message.Push) []message.Result {
+		receipts, err := make([]message.Result, len(pushes)), error(nil)
 		for i, p := range pushes {
 			if err == nil && p.Schedule != nil && p.Schedule.Cancels {
 				err = accepted.record(p)

@@ -22,9 +22,9 @@ func testFrozenLeader(t *testing.T, pushErr error) {
 	leader, other := w.newService(w.store, 0, nil), w.newService(w.store, 0, nil)
 	leader.cfg.Delete = w.store.Delete
 	wasFrozen := false
-	leader.cfg.Publish = func(ctx context.Context, pushes []message.Push) (receipts []message.Receipt) {
+	leader.cfg.Publish = func(ctx context.Context, pushes []message.Push) (receipts []message.Result) {
 		if wasFrozen {
-			return []message.Receipt{{ID: must(w.store.Info(ctx, pushes[0].Key)).Last, Duplicate: true}}
+			return []message.Result{{ID: must(w.store.Info(ctx, pushes[0].Key)).Last, Duplicate: true}}
 		}
 		wasFrozen = true
 		// The leader has read its jobs, and is frozen while another node serves two requests.
@@ -33,7 +33,7 @@ func testFrozenLeader(t *testing.T, pushErr error) {
 		w.advance(time.Minute)
 		for _, p := range pushes {
 			must(0, w.append(p))
-			receipt := message.Receipt{Err: pushErr}
+			receipt := message.Result{Err: pushErr}
 			if pushErr == nil {
 				receipt.ID = must(w.store.Info(ctx, p.Key)).Last
 			}

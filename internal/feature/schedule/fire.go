@@ -176,7 +176,7 @@ func (f *firing) newPush() message.Push {
 
 // pushAlone pushes p. If its wake-up has become impossible since it was scheduled, for example
 // because the node no longer has a phone app, the message is stored without that.
-func (s *Service) pushAlone(ctx context.Context, p message.Push) message.Receipt {
+func (s *Service) pushAlone(ctx context.Context, p message.Push) message.Result {
 	r := s.cfg.Publish(ctx, []message.Push{p})[0]
 	if !errors.Is(r.Err, message.ErrWakeAfter) {
 		return r

@@ -107,19 +107,19 @@ func (a *answer) encode() string {
 }
 
 // receipt returns the receipt of a request that has stored nothing, and has ended with err.
-func (a *answer) receipt(err error) message.Receipt {
+func (a *answer) receipt(err error) message.Result {
 	for i, refusal := range refusals() {
 		if errors.Is(err, refusal) {
 			a.refusal, a.text, err = i+1, err.Error(), nil
 		}
 	}
 	if err != nil {
-		return message.Receipt{Err: err}
+		return message.Result{Err: err}
 	}
-	return message.Receipt{Answer: a.encode()}
+	return message.Result{Answer: a.encode()}
 }
 
-func answerOf(r *message.Receipt) (a answer, err error) {
+func answerOf(r *message.Result) (a answer, err error) {
 	if r.Err != nil {
 		return a, r.Err
 	}

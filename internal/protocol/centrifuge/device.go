@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"gopush/internal/clients"
+	"gopush/internal/actions"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 )
@@ -23,7 +23,7 @@ var (
 // parseDevice returns the given defaults, with the options in data applied. The data is also meant
 // for the application's hooks. So it need not be JSON, and members whose values are not strings are
 // ignored.
-func parseDevice(data []byte, defaults clients.Device) (clients.Device, error) {
+func parseDevice(data []byte, defaults actions.Device) (actions.Device, error) {
 	var members map[string]json.RawMessage
 	if len(data) == 0 || json.Unmarshal(data, &members) != nil {
 		return defaults, nil
@@ -38,9 +38,9 @@ func parseDevice(data []byte, defaults clients.Device) (clients.Device, error) {
 	switch mode, ok := stringOf(members["ack"]); {
 	case !ok:
 	case mode == "auto":
-		o.Ack = clients.AckAuto
+		o.Ack = actions.AckAuto
 	case mode == "manual":
-		o.Ack = clients.AckManual
+		o.Ack = actions.AckManual
 	default:
 		return defaults, errAckMode
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/clients"
+	"gopush/internal/actions"
 	"gopush/internal/message"
 )
 
@@ -19,7 +19,7 @@ func FuzzDeviceData(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		isValid := func(device string) bool { return device == "" || message.CheckDevice(device) == nil }
-		if o, _ := parseDevice(data, clients.Device{}); !isValid(o.Name) {
+		if o, _ := parseDevice(data, actions.Device{}); !isValid(o.Name) {
 			t.Errorf("%q names the device %q", data, o.Name)
 		}
 		if r, err := parseAck(data, 50); err == nil && (!isValid(r.device) || r.id < 0 || message.CheckKey(r.key, 50) != nil) {
@@ -39,7 +39,7 @@ func TestOptionsThatAreNotStringsAreLoggedAndNotRefused(t *testing.T) {
 		if got := log.String(); !strings.Contains(got, want) || strings.Count(got, "\n") != min(1, len(want)) {
 			t.Errorf("%s is logged as %q, want %q", data, got, want)
 		}
-		if _, err := parseDevice([]byte(data), clients.Device{}); err != nil {
+		if _, err := parseDevice([]byte(data), actions.Device{}); err != nil {
 			t.Errorf("%s is refused: %v", data, err)
 		}
 	}

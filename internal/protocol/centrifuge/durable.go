@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"gopush/internal/clients"
+	"gopush/internal/actions"
 	"gopush/internal/feature/streams"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -100,10 +100,10 @@ func (p *Protocol) callStream(s gateway.Session, c *client, cmd *command, do *ga
 	case s.Limits().Namespaces.For(key).Streams.AllowsStop:
 		do.Work = call.stop
 	default:
-		return clients.Explained{Code: clients.ErrDenied, Cause: errStopDenied}
+		return actions.Explained{Code: actions.ErrDenied, Cause: errStopDenied}
 	}
 	do.Key, do.MaxWait = key, maxWait
-	do.Busy = c.format.appendAnswer(nil, cmd.ID, nil, clients.ErrBusy)
+	do.Busy = c.format.appendAnswer(nil, cmd.ID, nil, actions.ErrBusy)
 	return nil
 }
 

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"gopush/internal/clients"
+	"gopush/internal/actions"
 	"gopush/internal/feature/inbox"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -50,17 +50,17 @@ func (p *Protocol) unread(s gateway.Session, c *client, cmd *command, do *gatewa
 }
 
 // countUnread returns the answer to a call of unreadMethod. It may block.
-func (p *Protocol) countUnread(ctx context.Context, keys []string, markers clients.ReadMarkers) (*reply, error) {
+func (p *Protocol) countUnread(ctx context.Context, keys []string, markers actions.ReadMarkers) (*reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, unreadTimeout)
 	defer cancel()
 	counts, err := p.cfg.Receipts.Count(ctx, keys, func(key string) (grant.Grant, message.Holder, error) {
 		return markers.Holder(ctx, key)
 	})
-	if explained, ok := errors.AsType[clients.Explained](err); ok {
+	if explained, ok := errors.AsType[actions.Explained](err); ok {
 		return nil, explained
 	} else if err != nil {
 		p.cfg.Log.Debug("cannot count unread messages", "err", err)
-		return nil, clients.ErrInternal
+		return nil, actions.ErrInternal
 	}
 	data, _ := json.Marshal(counts) // Strings and numbers can always be encoded.
 	return &reply{RPC: &rpcResult{data}}, nil

@@ -24,7 +24,7 @@ import (
 // and a function that appends the response for their receipts to dst. The argument last is true for
 // the final response on the connection. If a Pusher returns no pushes, net/http handles the
 // request. A Pusher must not retain r or block.
-type Pusher = func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte)
+type Pusher = func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Result, last bool) []byte)
 
 // Pushers returns the Pusher for a connection from the given caller. The parameter peer is the
 // caller's address, as "IP:PORT".
@@ -125,7 +125,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 // closeAfterAnswer makes the response to a request the last one on its connection.
 func closeAfterAnswer(do *gateway.Step) {
 	answer := do.Answer
-	do.Answer = func(dst []byte, receipts []message.Receipt, _ bool) []byte { return answer(dst, receipts, true) }
+	do.Answer = func(dst []byte, receipts []message.Result, _ bool) []byte { return answer(dst, receipts, true) }
 	do.Close = gateway.Draining
 }
 

@@ -61,8 +61,8 @@ func start(t *testing.T) *gateway.Gateway {
 
 // pushOnly treats every request as a push to the key k.
 func pushOnly(trust.Caller, string) httppush.Pusher {
-	return func(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
-		return []message.Push{{Key: "k", Payload: []byte("x")}}, func(dst []byte, _ []message.Receipt, _ bool) []byte {
+	return func(*http1.Request) ([]message.Push, func([]byte, []message.Result, bool) []byte) {
+		return []message.Push{{Key: "k", Payload: []byte("x")}}, func(dst []byte, _ []message.Result, _ bool) []byte {
 			return append(dst, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"...)
 		}
 	}

@@ -3,7 +3,7 @@ package pusher
 import (
 	"time"
 
-	"gopush/internal/clients"
+	"gopush/internal/actions"
 	"gopush/internal/gateway"
 )
 
@@ -62,13 +62,13 @@ func (p *Protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, _ t
 // Ended tells the client that the backend has unsubscribed it. For any other reason, the connection
 // is closed, because clients subscribe again only when they reconnect.
 func (*Protocol) Ended(s gateway.Session, dst []byte, key string, reason gateway.Reason) (notice []byte, keepOpen bool) {
-	if reason != clients.UnsubscribedByBackend {
+	if reason != actions.UnsubscribedByBackend {
 		return dst, false
 	}
 	return appendRefusal(dst, clientOf(s).channelOf(key), forbidden("the backend has ended the subscription")), true
 }
 
-// Unsubscribed implements clients.Conn.
-func (c *client) Unsubscribed(key string, cause clients.Code, do *gateway.Step) {
+// Unsubscribed implements actions.Conn.
+func (c *client) Unsubscribed(key string, cause actions.Code, do *gateway.Step) {
 	do.Reply = appendRefusal(do.Reply, c.channelOf(key), forbidden(cause.Error()))
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"gopush/internal/clients"
+	"gopush/internal/actions"
 	"gopush/internal/gateway"
 )
 
@@ -53,7 +53,7 @@ func (p *Protocol) Opened(s gateway.Session, r *http.Request, do *gateway.Step) 
 		return
 	}
 	c.app, c.keyIndex = app, uint8(app.indexOfKey(appKey))
-	var device clients.Device
+	var device actions.Device
 	if deviceName != "" && app.Resume > 0 {
 		device.Keep = positionLifetime(app)
 		c.socket.first, device.Name = identifyDevice(app, deviceName)

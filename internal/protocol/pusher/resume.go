@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"gopush/internal/clients"
+	"gopush/internal/actions"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 )
@@ -112,13 +112,13 @@ func (r *resumption) take(channel string) (after int64, ok bool) {
 
 // recoveryOf returns where a subscription starts. With the zero value, it starts at the present, or
 // at the position of the client's device.
-func (c *client) recoveryOf(s gateway.Session, channel, key string) clients.Recovery {
+func (c *client) recoveryOf(s gateway.Session, channel, key string) actions.Recovery {
 	if after, ok := c.resumed.take(channel); ok && c.app.ResumeFromID {
-		return clients.Recovery{IsWanted: true, After: after}
+		return actions.Recovery{IsWanted: true, After: after}
 	}
 	// In a cache, resuming from 0 yields only the last event. Elsewhere it would yield all events.
 	_, isCache := kindOf(channel)
-	return clients.Recovery{IsWanted: isCache && s.Limits().Namespaces.For(key).Cache}
+	return actions.Recovery{IsWanted: isCache && s.Limits().Namespaces.For(key).Cache}
 }
 
 // Gap implements gateway.Protocol.

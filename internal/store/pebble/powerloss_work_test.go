@@ -179,7 +179,7 @@ func (w *worker) push(k *keyModel) *operation {
 }
 
 // firstUnexpectedError returns the first unexpected error in receipts.
-func firstUnexpectedError(receipts []message.Receipt) error {
+func firstUnexpectedError(receipts []message.Result) error {
 	for _, r := range receipts {
 		if r.Err != nil && !errors.Is(r.Err, message.ErrIDAhead) && !errors.Is(r.Err, message.ErrSkipped) {
 			return r.Err

@@ -118,7 +118,7 @@ func testLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 		close(g.release)
 	})
 	t.Cleanup(openGate)
-	push := func(p message.Push) message.Receipt {
+	push := func(p message.Push) message.Result {
 		p.Payload = []byte("p")
 		return hub.Publish(t.Context(), []message.Push{p})[0]
 	}
@@ -135,7 +135,7 @@ func testLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	}
 	<-s.began
 	<-g.syncs
-	var second message.Receipt
+	var second message.Result
 	var pushing sync.WaitGroup
 	pushing.Go(func() { second = push(uncertain) })
 	<-s.began
@@ -150,7 +150,7 @@ func testLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 		push(message.Push{Key: "k"})
 	}
 	openGate()
-	var again message.Receipt
+	var again message.Result
 	testkit.Eventually(t, "the repeated push succeeds", func() bool {
 		again = push(uncertain)
 		return again.Err == nil
@@ -177,7 +177,7 @@ func testLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 		t.Fatal(err)
 	}
 	hub, received := runHubWithSubscriber(t, s)
-	push := func(expire time.Duration, idem string) message.Receipt {
+	push := func(expire time.Duration, idem string) message.Result {
 		p := message.Push{Key: "k", Payload: []byte("p"), Expire: expire}
 		if idem != "" {
 			p.IdemKey = []byte(idem)
@@ -196,7 +196,7 @@ func testLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 		push(0, "")
 	}
 	f.heal()
-	var again message.Receipt
+	var again message.Result
 	testkit.Eventually(t, "the repeated push succeeds", func() bool {
 		again = push(time.Hour, "once")
 		return again.Err == nil

@@ -40,7 +40,7 @@ func TestUnreplicatedMessageIsNotEmitted(t *testing.T) {
 		t.Errorf("the subscriber received %v, want only %d", seen, first.ID)
 	}
 	replica.Resume()
-	var last message.Receipt
+	var last message.Result
 	eventually(t, "pushes are acknowledged", func() bool {
 		last = push(t, n, "last")
 		return last.Err == nil
@@ -51,7 +51,7 @@ func TestUnreplicatedMessageIsNotEmitted(t *testing.T) {
 	}
 }
 
-func push(t *testing.T, n *node, payload string) message.Receipt {
+func push(t *testing.T, n *node, payload string) message.Result {
 	t.Helper()
 	return n.hub.Publish(t.Context(), []message.Push{{Key: "k", Payload: []byte(payload), Expire: time.Hour}})[0]
 }

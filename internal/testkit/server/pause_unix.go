@@ -5,7 +5,7 @@ package server
 import (
 	"syscall"
 
-	"gopush/internal/tool/localpg"
+	"gopush/internal/cli/localpg"
 )
 
 // Pause suspends the process, as if its machine hung. Its connections stay open.

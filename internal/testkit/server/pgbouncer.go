@@ -11,8 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"gopush/internal/cli/localpg"
 	"gopush/internal/testkit/testenv"
-	"gopush/internal/tool/localpg"
 )
 
 // PgBouncer is a connection pooler that belongs to a test. It has the methods of a Server, and

@@ -6,8 +6,8 @@ import (
 	"os"
 	"testing"
 
+	"gopush/internal/cli/localpg"
 	"gopush/internal/testkit/testenv"
-	"gopush/internal/tool/localpg"
 )
 
 // Postgres is a PostgreSQL server that belongs to a test. It has the methods of a Server, such as

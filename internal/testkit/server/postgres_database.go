@@ -10,8 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"gopush/internal/cli/localpg"
 	"gopush/internal/testkit/testenv"
-	"gopush/internal/tool/localpg"
 )
 
 // Database is a test's access to a PostgreSQL database. Its methods fail the test on an error.

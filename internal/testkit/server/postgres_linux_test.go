@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"gopush/internal/cli/localpg"
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
-	"gopush/internal/tool/localpg"
 )
 
 func TestPromotedStandbyHasOnlyReplicatedCommits(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"gopush/internal/base/sleep"
+	"gopush/internal/cli/localpg"
 	"gopush/internal/testkit/testenv"
-	"gopush/internal/tool/localpg"
 )
 
 // PostgresVariable names the environment variable that holds the directory of the PostgreSQL

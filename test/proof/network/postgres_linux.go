@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"gopush/internal/cli/localpg"
 	"gopush/internal/testkit/server"
-	"gopush/internal/tool/localpg"
 )
 
 const postgresPort = 5432

@@ -14,8 +14,8 @@ import (
 	"log/slog"
 	"time"
 
+	"gopush/internal/actions"
 	"gopush/internal/base/pace"
-	"gopush/internal/clients"
 	"gopush/internal/feature/presence"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -28,7 +28,7 @@ import (
 
 // Keys gives access to the keys of all nodes. *channel.Hub and *cluster.Cluster implement it.
 type Keys interface {
-	Publish(ctx context.Context, pushes []message.Push) []message.Receipt
+	Publish(ctx context.Context, pushes []message.Push) []message.Result
 	Trim(ctx context.Context, key string, keep int, minID int64) (int, error)
 	FindSubscribed(ctx context.Context, pattern string, limit int) ([]string, error)
 	CountSubscribers(ctx context.Context, keys []string) ([]int, error)
@@ -40,7 +40,7 @@ type Config struct {
 	Keys       Keys
 	Items      store.Items
 	Gateway    *gateway.Gateway
-	Clients    *clients.Service
+	Clients    *actions.Service
 	Centrifuge *centrifuge.Protocol
 	Presence   *presence.Presence
 	Namespaces func() *namespace.Table

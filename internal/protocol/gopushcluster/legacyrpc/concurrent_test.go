@@ -57,7 +57,7 @@ type countingKeys struct {
 	fullOnce   sync.Once
 }
 
-func (c *countingKeys) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+func (c *countingKeys) Publish(ctx context.Context, pushes []message.Push) []message.Result {
 	switch now := c.inProgress.Add(1); {
 	case now > c.limit:
 		c.exceeded.Store(true)

@@ -139,7 +139,7 @@ func (o *messageProcessClient) read(ctx context.Context, key string, after int64
 
 // save copies the messages that gopush has stored to a message process. A failure does not fail the
 // push.
-func (o *messageProcessClient) save(ctx context.Context, pushes []message.Push, receipts []message.Receipt) {
+func (o *messageProcessClient) save(ctx context.Context, pushes []message.Push, receipts []message.Result) {
 	if !o.exist() || time.Now().UnixNano() < o.pausedUntil.Load() {
 		return
 	}

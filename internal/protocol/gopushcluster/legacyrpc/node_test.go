@@ -79,7 +79,7 @@ type node struct {
 }
 
 // Publish records the pushes and passes them to the hub.
-func (n *node) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+func (n *node) Publish(ctx context.Context, pushes []message.Push) []message.Result {
 	n.mu.Lock()
 	n.pushed = append(n.pushed, pushes...)
 	release := n.release

@@ -29,20 +29,20 @@ type storeKeys struct {
 	now func() time.Time
 }
 
-func (k *storeKeys) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+func (k *storeKeys) Publish(ctx context.Context, pushes []message.Push) []message.Result {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	receipts := make([]message.Receipt, len(pushes))
+	receipts := make([]message.Result, len(pushes))
 	for i := range pushes {
 		receipts[i] = k.push(ctx, &pushes[i])
 	}
 	return receipts
 }
 
-func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Receipt {
+func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Result {
 	info, err := k.groupStore.Info(ctx, p.Key)
 	if err != nil {
-		return message.Receipt{Err: err}
+		return message.Result{Err: err}
 	}
 	msgID := message.NextID(k.now(), info.Last)
 	if p.IDs != (message.IDRange{}) {
@@ -52,9 +52,9 @@ func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Receipt {
 		}
 		switch {
 		case msgID > p.IDs.Last:
-			return message.Receipt{Err: message.ErrIDTooLow}
+			return message.Result{Err: message.ErrIDTooLow}
 		case message.IDTime(msgID).After(k.now().Add(time.Hour)):
-			return message.Receipt{Err: message.ErrIDAhead}
+			return message.Result{Err: message.ErrIDAhead}
 		}
 	}
 	e := store.Entry{
@@ -64,7 +64,7 @@ func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Receipt {
 	if p.Expire < 1<<62 {
 		e.Expires = k.now().Add(p.Expire)
 	}
-	return message.Receipt{ID: msgID, Stored: true, Err: k.Append(ctx, []store.Entry{e})[0]}
+	return message.Result{ID: msgID, Stored: true, Err: k.Append(ctx, []store.Entry{e})[0]}
 }
 
 func (k *storeKeys) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {

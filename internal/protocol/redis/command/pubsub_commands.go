@@ -135,7 +135,7 @@ func publish(c *call) {
 
 // appendPublishReply appends the reply to PUBLISH: the number of subscribers that the message was
 // sent to.
-func appendPublishReply(dst []byte, receipts []message.Receipt, _ bool) []byte {
+func appendPublishReply(dst []byte, receipts []message.Result, _ bool) []byte {
 	r := reply{dst: dst}
 	if err := receipts[0].Err; err != nil {
 		r.errorReply(err)

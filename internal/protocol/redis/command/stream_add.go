@@ -176,7 +176,7 @@ func (c *call) addIfExists(p message.Push) {
 }
 
 // appendXADDReply appends the reply to XADD: the ID of the new message, or an error.
-func appendXADDReply(dst []byte, receipts []message.Receipt, _ bool) []byte {
+func appendXADDReply(dst []byte, receipts []message.Result, _ bool) []byte {
 	r := reply{dst: dst}
 	switch err := receipts[0].Err; {
 	case err == nil:

@@ -186,7 +186,7 @@ func TestXADDReportsPushErrors(t *testing.T) {
 	} {
 		c := newClient(t)
 		c.begin(args("XADD k * a b"))
-		if got := c.step.Answer([]byte("+before\r\n"), []message.Receipt{{Err: tt.err}}, true); string(got) != "+before\r\n"+tt.want {
+		if got := c.step.Answer([]byte("+before\r\n"), []message.Result{{Err: tt.err}}, true); string(got) != "+before\r\n"+tt.want {
 			t.Errorf("%v is answered %q, want %q", tt.err, got, tt.want)
 		}
 	}
@@ -195,7 +195,7 @@ func TestXADDReportsPushErrors(t *testing.T) {
 func TestXADDAllocatesOnlyKeyAndPayload(t *testing.T) {
 	c := newClient(t)
 	words, dst := args("XADD k * msg hello"), make([]byte, 0, 64)
-	receipts := []message.Receipt{{ID: 40}}
+	receipts := []message.Result{{ID: 40}}
 	allocs := testing.AllocsPerRun(100, func() {
 		c.server.Command(c.session, words, dst, &c.step)
 		dst = c.step.Answer(dst[:0], receipts, true)
