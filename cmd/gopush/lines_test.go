@@ -45,7 +45,7 @@ func TestLines(t *testing.T) {
 		"available lines form one batch": {strings.NewReader("a\nb\n"), []string{"a|b"}},
 		"line by line":                   {io.MultiReader(strings.NewReader("a\n"), strings.NewReader("b\nc")), []string{"a", "b", "c"}},
 		"CR LF":                          {strings.NewReader("a\r\nb\r\n"), []string{"a|b"}},
-		"concatenated files":             {strings.NewReader("a\r\n\ufeffb\r\n"), []string{"a|b"}},
+		"a lone CR stays in its line":    {strings.NewReader("a\rb"), []string{"a\rb"}},
 		"empty lines are messages":       {strings.NewReader("\n\na\n"), []string{"||a"}},
 		"no end of the last line":        {strings.NewReader("a\nb"), []string{"a", "b"}},
 		"a line in pieces":               {iotest.OneByteReader(strings.NewReader("abc\nd")), []string{"abc", "d"}},

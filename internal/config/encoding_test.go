@@ -20,7 +20,7 @@ func encodings(text string) map[string]string {
 		big.Write([]byte{byte(unit >> 8), byte(unit)})
 	}
 	return map[string]string{
-		"unchanged": text, "CR LF": crlf, "with a mark": "\ufeff" + text, "with two marks": "\ufeff\ufeff" + text, "with a mark and CR LF": "\ufeff" + crlf,
+		"unchanged": text, "CR LF": crlf, "with a mark": "\ufeff" + text, "with a mark and CR LF": "\ufeff" + crlf,
 		"UTF-16": little.String(), "UTF-16, big endian": big.String(), "without a last line end": strings.TrimSuffix(text, "\n"),
 	}
 }
@@ -142,21 +142,5 @@ func TestClusterSecretIsNormalized(t *testing.T) {
 	c, err := config.Load([]string{"--cluster.secret", secret + " ", "--cluster.old-secret", "the one before, as it is "}, nil)
 	if err != nil || c.ClusterSecret != secret || c.ClusterOldSecret != "the one before, as it is " {
 		t.Errorf("with an old secret: secret %+q, old %+q, %v", string(c.ClusterSecret), string(c.ClusterOldSecret), err)
-	}
-}
-
-// Concatenated files from Windows programs have a byte-order mark at the start of each part.
-func TestConcatenatedFilesAreRead(t *testing.T) {
-	t.Parallel()
-	c, err := config.Load([]string{
-		"--config", writeFile(t, "gopush.toml", "\ufeffnode = 'a'\r\n"+"\ufeffmax_arguments = 10\r\n"),
-		"--api-keys-file", writeFile(t, "keys", "\ufeffweb:secret-of-web\r\n"+"\ufeff# old: web:secret-of-nobody\r\nbilling:a-long-secret\r\n"),
-	}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := []config.APIKey{{Name: "web", Secret: "secret-of-web"}, {Name: "billing", Secret: "a-long-secret"}}
-	if diff := cmp.Diff(want, c.APIKeys); diff != "" || c.Node != "a" || c.MaxArguments != 10 {
-		t.Errorf("node %q, max_arguments %d, API keys (-want +got):\n%s", c.Node, c.MaxArguments, diff)
 	}
 }

@@ -45,10 +45,11 @@ func TestTextIsDecodedOrRefused(t *testing.T) {
 		"Latin-1 that says text":               {"text/plain", "a\nGr\xfc\xdfe", "", "bad_body: line 2, column 3: not UTF-8", false},
 		"Latin-1 that says UTF-8":              {"text/plain; charset=utf-8", "\xe9", "", "bad_body", false},
 		"Latin-1 that says JSON":               {"application/vnd.x+json", "\"\xe9\"", "", "bad_body", false},
-		"UTF-16 without a mark":                {"text/plain", "h\x00i\x00", "hi", "", false},
-		"UTF-16 that begins with 你":            {"text/plain", "\x60\x4fh\x00i\x00", "", "UTF-16 without a byte-order mark", false},
-		"JSON in UTF-16 without a type":        {"", "[\x00]\x00", "[]", "", false},
-		"JSON before a Ctrl-Z":                 {"", "{}\r\n\x1a", "{}\r\n", "", false},
+		"text with NUL":                        {"text/plain; charset=utf-8", "a\x00b\x00", "a\x00b\x00", "", false},
+		"text that ends with Ctrl-Z":           {"text/plain; charset=utf-8", "AT\r\x1a", "AT\r\x1a", "", false},
+		"JSON before a Ctrl-Z":                 {"", "{}\r\n\x1a", "{}\r\n\x1a", "", false},
+		"half a character of UTF-16":           {"text/plain", "\xff\xfea\x00\x3d\xd8", "", "bad_body: line 1, column 2", false},
+		"GBK that is cut off":                  {"text/plain; charset=GBK", "\xc4\xe3\xba", "", "bad_body: line 1, column 2: not GBK", false},
 		"an unknown charset":                   {"text/plain; charset=klingon", "a", "", `charset: unknown charset "klingon" in Content-Type`, false},
 		"an invalid type":                      {"?;;", "a", "a", "", false},
 	} {
@@ -144,7 +145,6 @@ func TestJSONSyntaxErrorsHavePosition(t *testing.T) {
 		"a form":                      {"multipart/form-data; boundary=x", "--x\r\n\r\n{}\r\n--x--", "bad_body", "the body is a form (multipart/form-data)"},
 		"nothing":                     {"", "", "bad_body", "the body has no text"},
 		"a mark and nothing else":     {"application/json", "\ufeff", "bad_body", "the body has no text"},
-		"two marks":                   {"", "\ufeff\ufeff" + `{"messages":[{"key":"","payload":1}]}`, "bad_key", "messages[0]: bad key: it is empty"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -44,10 +44,9 @@ func encodeUTF16(order binary.AppendByteOrder, text string) string {
 func editorEncodings(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string]string{
-		"as it is": text, "a byte-order mark": "\ufeff" + text, "CR LF": crlf, "CR LF and a mark": "\ufeff" + crlf, "CR alone": strings.ReplaceAll(text, "\n", "\r"),
+		"as it is": text, "a byte-order mark": "\ufeff" + text, "CR LF": crlf, "CR LF and a mark": "\ufeff" + crlf,
 		"UTF-16 LE": encodeUTF16(binary.LittleEndian, "\ufeff"+crlf), "UTF-16 BE": encodeUTF16(binary.BigEndian, "\ufeff"+crlf),
-		"UTF-16 LE without a mark": encodeUTF16(binary.LittleEndian, crlf), "UTF-16 BE without a mark": encodeUTF16(binary.BigEndian, crlf),
-		"a final Ctrl-Z": crlf + "\x1a", "no last line end": strings.TrimSuffix(text, "\n"),
+		"no last line end": strings.TrimSuffix(text, "\n"),
 	}
 }
 

@@ -25,18 +25,13 @@ func utf16Of(order binary.AppendByteOrder, text string) string {
 	return string(b)
 }
 
-func TestDecodeDetectsEncoding(t *testing.T) {
+func TestDecodeFollowsTheByteOrderMark(t *testing.T) {
 	t.Parallel()
 	for name, input := range map[string]string{
 		"UTF-8":                 greeting,
 		"UTF-8 with a mark":     "\ufeff" + greeting,
 		"UTF-16, little endian": utf16Of(binary.LittleEndian, greeting),
 		"UTF-16, big endian":    utf16Of(binary.BigEndian, greeting),
-
-		"UTF-16, little endian, without a mark": utf16Of(binary.LittleEndian, greeting)[2:],
-		"UTF-16, big endian, without a mark":    utf16Of(binary.BigEndian, greeting)[2:],
-		"a final Ctrl-Z":                        greeting + "\x1a",
-		"UTF-16 and a final Ctrl-Z":             utf16Of(binary.LittleEndian, greeting+"\x1a"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -62,11 +57,10 @@ func TestDecodeReportsPositionOfInvalidText(t *testing.T) {
 		"Latin-1":                     {"a\nGr\xfc\xdfe", "line 2, column 3: not UTF-8; save the text as UTF-8"},
 		"after two-byte letters":      {"éé\xfc", "line 1, column 3: not UTF-8"},
 		"half a character at the end": {"é\xc3", "line 1, column 2: not UTF-8"},
-		"half a character of UTF-16":  {"\xff\xfea\x00\x3d\xd8b\x00", "line 1, column 2: not UTF-16"},
-		"half a unit of UTF-16":       {"\xff\xfea\x00b", "line 1, column 2: not UTF-16"},
-		"UTF-16 that begins with 你":   {"\x60\x4fh\x00i\x00", "line 1, column 4: NUL characters, as UTF-16 without"},
-		"UTF-32":                      {"\xff\xfe\x00\x00a\x00\x00\x00", "UTF-32 is not supported"},
-		"UTF-32, big endian":          {"\x00\x00\xfe\xff\x00\x00\x00a", "UTF-32 is not supported"},
+		"half a character of UTF-16":  {"\xff\xfea\x00\x3d\xd8b\x00", "line 1, column 2: not UTF-8"},
+		"half a unit of UTF-16":       {"\xff\xfea\x00b", "line 1, column 2: not UTF-8"},
+		"UTF-32":                      {"\xff\xfe\x00\x00a\x00\x00\x00", "line 1, column 1: not UTF-8"},
+		"UTF-32, big endian":          {"\x00\x00\xfe\xff\x00\x00\x00a", "not UTF-8"},
 		"a surrogate in UTF-8":        {"\xed\xa0\x80", "line 1, column 1: not UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -90,7 +84,7 @@ func TestDecodeNamedCharset(t *testing.T) {
 		{"utf-16", utf16Of(binary.BigEndian, "é"), "é", ""},
 		{"ISO-8859-1", "\xe9\x93", "é“", ""},
 		{"windows-1252", "\x80 5", "€ 5", ""},
-		{"windows-1252", "Grüße", "Grüße", ""}, // UTF-8 that a library has mislabeled
+		{"windows-1252", "Ã¼", "ÃƒÂ¼", ""}, // The name counts, even if the bytes are valid UTF-8.
 		{"us-ascii", "a", "a", ""},
 		{"gbk", "\xc4\xe3\xba\xc3", "你好", ""},
 		{"gbk", "a\n\xff\xff", "", "line 2, column 1: not gbk"},
@@ -110,23 +104,15 @@ func TestDecodeNamedCharset(t *testing.T) {
 	}
 }
 
-func TestBinaryDataWithBOMIsNotText(t *testing.T) {
+func TestUTF8IsNeverChanged(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		body, want string
-		ok         bool
-	}{
-		{"\ufeff{\"a\":1}", `{"a":1}`, true},
-		{utf16Of(binary.LittleEndian, "hi"), "hi", true},
-		{utf16Of(binary.BigEndian, `"你好"`), `"你好"`, true},
-		{"hi", "", false},
-		{"\ufeff\x01\x02", "", false},
-		{"\xff\xfeA\x00", "", false}, // the number 4,390,655
-		{"\xff\xfe\x12\x34\xaa\x55", "", false},
-		{"\xff\xfe\x00\x00", "", false},
-	} {
-		if got, ok := charset.DecodeIfBOM([]byte(tt.body)); string(got) != tt.want || ok != tt.ok {
-			t.Errorf("DecodeIfBOM(%q) = %q, %v, want %q, %v", tt.body, got, ok, tt.want, tt.ok)
+	for _, text := range []string{"a\x1a", "a\x00b\x00", "\x00a\x00b", "a\ufffdb", "a\rb", "a\n\ufeffb"} {
+		for _, input := range []string{text, "\ufeff" + text} {
+			decoded, err := charset.Decode([]byte(input))
+			read, readErr := io.ReadAll(charset.NewReader(strings.NewReader(input)))
+			if string(decoded) != text || string(read) != text || err != nil || readErr != nil {
+				t.Errorf("%q: Decode = %q, %v; NewReader gives %q, %v", input, decoded, err, read, readErr)
+			}
 		}
 	}
 }
@@ -148,15 +134,6 @@ func TestInvisibleCharacters(t *testing.T) {
 	for _, s := range []string{" a", "a "} {
 		if charset.CheckVisible(s) != nil || charset.CheckSecret(s) == nil {
 			t.Errorf("%q: CheckVisible = %v, CheckSecret = %v, want nil and an error", s, charset.CheckVisible(s), charset.CheckSecret(s))
-		}
-	}
-}
-
-func TestLines(t *testing.T) {
-	t.Parallel()
-	for text, want := range map[string]string{"a\rb\r": "a\nb\n", "a\r\nb": "a\r\nb", "10%\r20%\n": "10%\r20%\n", "a": "a"} {
-		if got := string(charset.NormalizeLines([]byte(text))); got != want {
-			t.Errorf("Lines(%q) = %q, want %q", text, got, want)
 		}
 	}
 }
@@ -196,11 +173,8 @@ func FuzzDecode(f *testing.F) {
 		if err == nil && !utf8.Valid(text) {
 			t.Fatalf("Decode(%q) = %q, which is not UTF-8", b, text)
 		}
-		if charset.IsPlain(b) && !(err == nil && bytes.Equal(text, b)) && bytes.IndexByte(b, 0) < 0 {
+		if charset.IsPlain(b) && !(err == nil && bytes.Equal(text, b)) {
 			t.Fatalf("%q is plain, and Decode = %q, %v", b, text, err)
-		}
-		if marked, ok := charset.DecodeIfBOM(b); ok && (err != nil || !bytes.Equal(marked, text)) {
-			t.Fatalf("DecodeIfBOM(%q) = %q; Decode = %q, %v", b, marked, text, err)
 		}
 		read, readErr := io.ReadAll(charset.NewReader(&chunkedReader{in: bytes.NewReader(b)}))
 		if readErr != nil || err == nil && !bytes.Equal(read, text) {

@@ -21,7 +21,6 @@ func parseDocument(name string, content []byte) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	text = charset.NormalizeLines(text)
 	switch strings.ToLower(filepath.Ext(name)) {
 	case ".json":
 		return parseJSON(text)

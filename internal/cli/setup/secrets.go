@@ -65,7 +65,7 @@ func readVariables(path string) (map[string]string, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	variables := map[string]string{}
-	for line := range strings.Lines(string(charset.NormalizeLines(text))) {
+	for line := range strings.Lines(string(text)) {
 		line, _, _ = strings.Cut(line, " #")
 		name, value, _ := strings.Cut(strings.TrimPrefix(charset.Trim(line), "export "), "=")
 		variables[charset.Trim(name)] = strings.Trim(charset.Trim(value), `"'`)
