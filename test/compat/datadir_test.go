@@ -8,11 +8,11 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// Version 0.9.0 has no journal after a clean stop. This version must not take that for a missing
-// file, however the versions alternate and end.
+// Neither version may take the files of the other for damage, however the versions alternate and
+// end.
 func TestRollbackIsNotTakenForDamage(t *testing.T) {
 	t.Parallel()
-	older, newer := server.Release(t, "0.9.0"), thisVersion(t)
+	older, newer := server.Released(t), thisVersion(t)
 	dir := t.TempDir()
 	// Each of the four kinds of runs is followed by both versions.
 	for i, run := range []struct {

@@ -92,7 +92,7 @@ describe("after a reconnect", { concurrency: true }, () => {
           assert.equal(value.state.messages.length, Math.min(loaded, 50) + missed);
           assert.equal(value.state.hasMore, loaded > 50);
           t.diagnostic(`${bytes} bytes, and ${plain.bytes} for a plain subscription`);
-          assert.ok(!setup.hasBriefLists || bytes <= 1.3 * plain.bytes, "too many bytes");
+          assert.ok(bytes <= 1.3 * plain.bytes, "too many bytes");
         }
       });
     }

@@ -15,7 +15,6 @@ import {
 import "./account.js";
 
 const backend = connectBackend();
-const onlyOnSocket = { skip: setup.isReleased };
 
 /** The keys of the streams that the package has requested over HTTP. */
 const fetched = new Set();
@@ -103,7 +102,7 @@ describe("the package", { concurrency: true }, () => {
       await close(key);
       for (const stream of [live, watch(client, key)])
         await reaches(stream, "complete", bytes.toString());
-      assert.equal(fetched.has(key), setup.isReleased);
+      assert.equal(fetched.has(key), false);
     }
   });
 
@@ -124,7 +123,7 @@ describe("the package", { concurrency: true }, () => {
 
   test("reads a long stream while it grows", async (t) => {
     const key = await create();
-    const pieces = range(setup.mebibytes).map((i) => String(i % 10).repeat(2 ** 20 - 100));
+    const pieces = range(64).map((i) => String(i % 10).repeat(2 ** 20 - 100));
     let stream;
     for (const [i, piece] of pieces.entries()) {
       if (i === pieces.length / 2) stream = watch(open(t), key);
@@ -134,7 +133,7 @@ describe("the package", { concurrency: true }, () => {
     await reaches(stream, "complete", pieces.join(""));
   });
 
-  test("follows a hundred streams with one connection and one token", onlyOnSocket, async (t) => {
+  test("follows a hundred streams with one connection and one token", async (t) => {
     let tokens = 0;
     const client = open(t, { token: () => (tokens++, backend.signToken("ada")) });
     const keys = await Promise.all(range(100).map((i) => create(`${i}`)));
@@ -150,7 +149,7 @@ describe("the package", { concurrency: true }, () => {
     );
   });
 
-  test("fills a hole, and recovers with the connection", onlyOnSocket, async (t) => {
+  test("fills a hole, and recovers with the connection", async (t) => {
     const [client, key] = [open(t), await create("a")];
     const stream = watch(client, key);
     await reaches(stream, "live", "a");
@@ -216,7 +215,7 @@ describe("the package", { concurrency: true }, () => {
     );
   });
 
-  test("is refused a call with bad data, or without a subscription", onlyOnSocket, async (t) => {
+  test("is refused a call with bad data, or without a subscription", async (t) => {
     const [client, key] = [open(t), await create()];
     for (const data of [[], {}, { key: 1 }, { key, offset: "1" }])
       await assert.rejects(client.rpc("gopush.read_stream", data), /bad request: ./);
@@ -250,7 +249,7 @@ describe("the package", { concurrency: true }, () => {
       await send("POST", key, "b");
       await open(t, optionsFor(key)).stream(key).stop();
       await reaches(stream, "stopped", "ab");
-      assert.equal(fetched.has(key), needsHTTP || setup.isReleased);
+      assert.equal(fetched.has(key), needsHTTP);
     });
   }
 });
