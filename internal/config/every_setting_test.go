@@ -185,10 +185,10 @@ func TestEveryEmptyVariableFromWindowsIsUnset(t *testing.T) {
 	}
 }
 
-func TestEveryVariableAfterByteOrderMarkIsReadOrReported(t *testing.T) {
+func TestVariableAfterByteOrderMarkIsRead(t *testing.T) {
 	t.Parallel()
 	if got := read(nil, "\ufeffGOPUSH_AUTH=token", "\ufeffGOPUSH_DATA=other"); got.Auth != "token" || got.Data != "other" {
-		t.Errorf("auth = %s and data = %s, want token and the default", got.Auth, got.Data)
+		t.Errorf("auth = %s and data = %s, want token and other", got.Auth, got.Data)
 	}
 }
 
