@@ -172,7 +172,7 @@ func TestEachFlagHasAnEffect(t *testing.T) {
 	}
 	for _, node := range commands {
 		command := regexp.MustCompile(` \(.*\)`).ReplaceAllString(node.Path(), "")
-		if isServe(node) || strings.HasPrefix(command, "bench") || strings.HasSuffix(command, "demo") {
+		if isServe(node) || strings.HasSuffix(command, "demo") {
 			continue
 		}
 		for _, flag := range node.Flags {

@@ -69,7 +69,7 @@ func (sv *Service) SignIn(s gateway.Session, identity message.Identity) {
 // sender in push.Meta, which must not be nil. The push counts towards the limits of the given user,
 // or of the client's address if user is empty.
 func (sv *Service) PublishGranted(s gateway.Session, push message.Push, user string, answer Answer, do *gateway.Step) error {
-	do.Later = !s.HasInboxSpace()
+	do.Later = !s.HasQueueSpace()
 	if do.Later {
 		return ErrPending
 	}
@@ -95,7 +95,7 @@ func (sv *Service) Leave(s gateway.Session, key string, do *gateway.Step) {
 	if !sv.Unsubscribe(s, key) || !isTemporary {
 		return
 	}
-	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+	do.Job.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		// After a failure, a later subscription gets the events in between, which loses nothing.
 		if err := sv.cfg.ForgetPosition(ctx, key, holder); err != nil {
 			sv.cfg.Log.Debug("position of a temporary device not deleted", "key", key, "err", err)

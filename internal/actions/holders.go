@@ -15,7 +15,7 @@ import (
 // gateway.Session, it can be used outside the event loop.
 type ReadMarkers struct {
 	// AsksBackend means that Holder calls the subscribe hook for some keys. The protocol must then
-	// call Holder in gateway.Step.Ask instead of gateway.Step.Work.
+	// call Holder in gateway.Job.Ask instead of gateway.Job.Work.
 	AsksBackend bool
 
 	service *Service

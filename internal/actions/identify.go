@@ -90,7 +90,7 @@ func (sv *Service) askConnectHook(s gateway.Session, r *ConnectRequest, do *gate
 		Channels: slices.Sorted(maps.Keys(r.Subs)),
 	}
 	s.SetDue(maxConnectHookWait) // It is no longer the client that the connection waits for.
-	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+	do.Job.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		found := &Identity{ByHook: true, askedAt: sv.guard.Stamp()}
 		found.Connected, found.err = sv.guard.Hooks.Connect(ctx, from, request)
 		return dst, func(s gateway.Session) {
@@ -119,7 +119,7 @@ func (sv *Service) verify(s gateway.Session, token string, do *gateway.Step) (*I
 	case !sv.checksToken(token):
 		return &Identity{}, nil
 	}
-	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+	do.Job.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		found := sv.checkToken(ctx, token)
 		return dst, func(gateway.Session) { c.checked = found }
 	}

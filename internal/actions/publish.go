@@ -18,7 +18,7 @@ import (
 // Publish pushes a message of the client, after asking the publish hook if the key needs that. It
 // copies the payload.
 func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer Answer, do *gateway.Step) error {
-	do.Later = !s.HasInboxSpace()
+	do.Later = !s.HasQueueSpace()
 	if do.Later {
 		return ErrPending
 	}
@@ -65,8 +65,8 @@ func (sv *Service) Publish(s gateway.Session, key string, payload []byte, answer
 func startPush(g grant.Grant, push message.Push, answer Answer, do *gateway.Step) {
 	push.Key = g.Key()
 	do.Push = []message.Push{push}
-	do.Answer = func(dst []byte, receipts []message.Result, _ bool) []byte {
-		return answer(dst, nil, pushError(receipts[0].Err))
+	do.Answer = func(dst []byte, results []message.Result, _ bool) []byte {
+		return answer(dst, nil, pushError(results[0].Err))
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // The methods in this file obtain the grants for reads. A read may block, so the protocol makes it
-// in gateway.Step.Work.
+// in gateway.Job.Work.
 
 // permission is the outcome of asking the backend about a client that wants to read a key without
 // subscribing.
@@ -43,7 +43,7 @@ func (sv *Service) GrantRead(s gateway.Session, key string, need grant.Rights, d
 		g, err = asked.grant, asked.err
 	} else if err == authority.ErrAsk {
 		q := authority.Question{From: sv.caller(s, key)}
-		do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+		do.Job.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 			g, err := sv.guard.Resolve(ctx, request, q)
 			return dst, func(gateway.Session) { c.ensureExtra().permission = &permission{key, g, err} }
 		}
@@ -52,7 +52,7 @@ func (sv *Service) GrantRead(s gateway.Session, key string, need grant.Rights, d
 	if err != nil {
 		return g, c.refuse(err, do)
 	}
-	do.Key = key
+	do.Job.Key = key
 	return g, nil
 }
 

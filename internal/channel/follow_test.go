@@ -61,7 +61,7 @@ func TestBlockingReadIsNotCountedAsSubscriber(t *testing.T) {
 		r := publish(t, h, push("k", "live", 0), push("k", "stored", time.Minute))
 		keys := h.Stats.Created.Load() - h.Stats.Deleted.Load()
 		if err != nil || info.Subscribers != want || h.Subscribers("k") != want || r[0].Subscribers != want || r[1].Subscribers != want || keys != int64(want) {
-			t.Errorf("Info %+v, %v, Subscribers %d, receipts %+v, %d keys; want %d", info, err, h.Subscribers("k"), r, keys, want)
+			t.Errorf("Info %+v, %v, Subscribers %d, results %+v, %d keys; want %d", info, err, h.Subscribers("k"), r, keys, want)
 		}
 	}
 	counts(0)

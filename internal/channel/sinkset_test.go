@@ -47,11 +47,11 @@ func TestAppenderLeavesDeliveryToSeveralSinks(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { h.Run(ctx) })
-		receipt := publish(t, h, push("k", "1", time.Hour))[0]
+		result := publish(t, h, push("k", "1", time.Hour))[0]
 		cancel()
 		running.Wait()
-		if receipt.Err != nil || wakes != tt.wakes || flushes != tt.flushes {
-			t.Errorf("%s: %d wake-ups and %d flushes, %v; want %d and %d", name, wakes, flushes, receipt.Err, tt.wakes, tt.flushes)
+		if result.Err != nil || wakes != tt.wakes || flushes != tt.flushes {
+			t.Errorf("%s: %d wake-ups and %d flushes, %v; want %d and %d", name, wakes, flushes, result.Err, tt.wakes, tt.flushes)
 		}
 	}
 }

@@ -245,7 +245,7 @@ func (s *hangingStore) Append(ctx context.Context, entries []store.Entry) []erro
 }
 
 // The hub stops waiting for an append that does not return within store_timeout. Each push of that
-// append gets exactly one receipt, and other pushes are stored in the meantime.
+// append gets exactly one result, and other pushes are stored in the meantime.
 func TestHangingAppendIsAbandoned(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,16 +13,16 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// asyncResult records the receipts that Hub.Start passes to its callback.
+// asyncResult records the results that Hub.Start passes to its callback.
 type asyncResult struct {
-	receipts chan []message.Result
+	results chan []message.Result
 	// gets a value for each call of Sink.Flush that follows the callback of Start
 	flushed chan bool
 	isDone  atomic.Bool
 }
 
 func newAsyncResult(s *sink) *asyncResult {
-	l := &asyncResult{receipts: make(chan []message.Result, 1), flushed: make(chan bool, 100)}
+	l := &asyncResult{results: make(chan []message.Result, 1), flushed: make(chan bool, 100)}
 	s.onFlush = func() {
 		if l.isDone.Load() {
 			l.flushed <- true
@@ -33,10 +33,10 @@ func newAsyncResult(s *sink) *asyncResult {
 
 func (l *asyncResult) done(r []message.Result) {
 	l.isDone.Store(true)
-	l.receipts <- r
+	l.results <- r
 }
 
-func TestStartReturnsImmediateReceipts(t *testing.T) {
+func TestStartReturnsImmediateResults(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 2, nil)
 	flushes := make(chan bool, 2)
@@ -48,7 +48,7 @@ func TestStartReturnsImmediateReceipts(t *testing.T) {
 	pushes := []message.Push{push("k", "a", 0), push("nobody", "b", 0), push("", "c", 0)}
 	got, posted := h.Start(sinks[0].id, pushes, func([]message.Result) { t.Error("the callback was called, too") })
 	if len(got) != 3 || got[0].Subscribers != 1 || got[0].Err != nil || got[1].Err != nil || got[2].Err == nil {
-		t.Errorf("Start = %+v, want a receipt with one subscriber, one with none, and an error", got)
+		t.Errorf("Start = %+v, want a result with one subscriber, one with none, and an error", got)
 	}
 	h.Flush(posted)
 	if len(flushes) != 1 || len(sinks[1].postedTo(c)) != 2 {
@@ -67,7 +67,7 @@ func (s heldAppendStore) Append(ctx context.Context, entries []store.Entry) []er
 	return s.Store.Append(ctx, entries)
 }
 
-func TestStartDeliversLaterReceiptsToCallback(t *testing.T) {
+func TestStartDeliversLaterResultsToCallback(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name   string
@@ -84,17 +84,17 @@ func TestStartDeliversLaterReceiptsToCallback(t *testing.T) {
 			l := newAsyncResult(sinks[0])
 			got, posted := h.Start(sinks[0].id, row.pushes, l.done)
 			// Unblock the store only after Start has returned. Otherwise the push might finish so
-			// early that Start returns the receipts itself instead of calling the callback.
+			// early that Start returns the results itself instead of calling the callback.
 			close(backend.proceed)
 			if got != nil {
 				t.Fatalf("Start = %+v at once", got)
 			}
 			h.Flush(posted)
-			got = <-l.receipts
+			got = <-l.results
 			<-l.flushed
 			for i, p := range row.pushes {
 				if bad := got[i].Err != nil || got[i].ID == 0; bad != (p.Key == "") || got[i].Stored != (p.Expire > 0) {
-					t.Errorf("receipt %d = %+v of push %+v", i, got[i], p)
+					t.Errorf("result %d = %+v of push %+v", i, got[i], p)
 				}
 			}
 		})
@@ -112,8 +112,8 @@ func (unreadableStore) ClaimKey(context.Context, string, store.Owner) (store.Inf
 	return store.Info{}, store.ErrUnavailable
 }
 
-// If a push fails before it is written to the store, the caller of Hub.Start still gets a receipt.
-// If the receipt arrives through the callback, the hub then calls Flush on the caller's sink.
+// If a push fails before it is written to the store, the caller of Hub.Start still gets a result.
+// If the result arrives through the callback, the hub then calls Flush on the caller's sink.
 func TestStartReportsFailures(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, unreadableStore{memory.New(memory.Config{})}, 1, nil)
@@ -123,14 +123,14 @@ func TestStartReportsFailures(t *testing.T) {
 	l := newAsyncResult(sinks[0])
 	got, posted := h.Start(sinks[0].id, []message.Push{push("k", "a", time.Minute), push("k", "b", time.Minute)}, l.done)
 	h.Flush(posted)
-	// Start returns the receipts if the pushes have already failed. Otherwise it returns nil, and
-	// the receipts arrive through the callback.
+	// Start returns the results if the pushes have already failed. Otherwise it returns nil, and
+	// the results arrive through the callback.
 	if got == nil {
-		got = <-l.receipts
+		got = <-l.results
 		<-l.flushed
 	}
 	if got[0].Err == nil || got[1].Err == nil {
-		t.Errorf("receipts %+v, want errors", got)
+		t.Errorf("results %+v, want errors", got)
 	}
 }
 

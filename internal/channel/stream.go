@@ -54,11 +54,11 @@ func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
 	return h.startPush(p)
 }
 
-// finish passes the receipt of p to Streams. It reports whether the request is answered. If not,
+// finish passes the result of p to Streams. It reports whether the request is answered. If not,
 // the request has been started again.
 func (s *streamRequest) finish(p *pendingPush) (isAnswered bool) {
-	s.write.Finish(p.receipt)
-	if errors.Is(p.receipt.Err, message.ErrStreamChanged) {
+	s.write.Finish(p.result)
+	if errors.Is(p.result.Err, message.ErrStreamChanged) {
 		go s.hub.serveStreamRequest(p, s.request)
 		return false
 	}
@@ -68,8 +68,8 @@ func (s *streamRequest) finish(p *pendingPush) (isAnswered bool) {
 func (h *Hub) serveStreamRequest(p *pendingPush, request *message.Push) {
 	ctx, cancel := context.WithTimeout(context.Background(), h.cfg.StoreTimeout)
 	defer cancel()
-	*p.receipt = h.features.Streams.Serve(ctx, request, func(push message.Push) message.Result {
-		// The receipt of the request is counted in h.Stats, so this push must not be counted there.
+	*p.result = h.features.Streams.Serve(ctx, request, func(push message.Push) message.Result {
+		// The result of the request is counted in h.Stats, so this push must not be counted there.
 		return h.publish(nil, []message.Push{push})[0]
 	})
 	p.call.completeOne()

@@ -30,7 +30,7 @@ type Keys struct {
 
 	linkSink channel.SinkID // the sink that represents the links
 	// dirtySinks is a channel.SinkSet. It holds the sinks, such as event loops, that received
-	// messages or receipts from a link and need a flush.
+	// messages or results from a link and need a flush.
 	dirtySinks atomic.Uint64
 }
 

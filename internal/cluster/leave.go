@@ -51,7 +51,7 @@ func (a *admission) Leave(ctx context.Context) error {
 // ring, because the ring keeps its last nodes when all nodes leave at once.
 func (a *admission) answerForwarding(_ context.Context, node string) ([]string, error) {
 	isInRing := a.topology.admitted.Load() && a.topology.view.Load().links[node] != nil
-	if l := a.links.To(node); isInRing || l != nil && l.AwaitsReceipts() {
+	if l := a.links.To(node); isInRing || l != nil && l.AwaitsResults() {
 		return []string{"yes"}, nil
 	}
 	return nil, nil

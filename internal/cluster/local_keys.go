@@ -29,7 +29,7 @@ func (o *localKeys) Attach(s channel.Sink) channel.SinkID {
 // cluster, because this node might store the messages where the other nodes cannot find them.
 func (o *localKeys) Start(from channel.SinkID, pushes []message.Push, done func([]message.Result)) ([]message.Result, channel.SinkSet) {
 	if !o.cluster.acceptsForwarded.Load() {
-		return failedReceipts(len(pushes), fmt.Errorf("%w: node %s is not admitted to the cluster", errNoNodes, o.cluster.name)), 0
+		return failedResults(len(pushes), fmt.Errorf("%w: node %s is not admitted to the cluster", errNoNodes, o.cluster.name)), 0
 	}
 	return o.Hub.Start(from, pushes, done)
 }

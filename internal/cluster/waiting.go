@@ -17,7 +17,7 @@ import (
 
 // A push whose owner cannot be reached waits until the owner is back or its key has a new one.
 //
-//	push ─> owner reachable, and no push to the key waits? ─ yes ─> hub or link ─> receipt
+//	push ─> owner reachable, and no push to the key waits? ─ yes ─> hub or link ─> result
 //	          │ no                                ^                       │ the link broke
 //	          v                                   │                       │
 //	     waitingPushes ── the ring or a link has changed     <────────────┘
@@ -217,7 +217,7 @@ func splitAgain(v *view, queue []*ownerBatch) []*ownerBatch {
 
 // release ends the wait of p. It starts the pushes if err is nil, and otherwise fails them.
 func (k *Keys) release(p *ownerBatch, err error) (posted channel.SinkSet) {
-	// The caller may reuse the pushes as soon as it has their receipts.
+	// The caller may reuse the pushes as soon as it has their results.
 	keys, bytes := make([]string, len(p.pushes)), waitingBytes(p.pushes)
 	for i := range p.pushes {
 		keys[i] = p.pushes[i].Key

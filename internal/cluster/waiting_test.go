@@ -15,13 +15,13 @@ import (
 // maxPushWait is the default session timeout plus one second.
 const maxPushWait = 7 * time.Second
 
-// startPush starts pushes as an event loop does, and returns a channel for their receipts.
+// startPush starts pushes as an event loop does, and returns a channel for their results.
 func (n *node) startPush(pushes ...message.Push) <-chan []message.Result {
 	result := make(chan []message.Result, 1)
-	receipts, posted := n.Start(n.sink.id, pushes, func(r []message.Result) { result <- r })
+	results, posted := n.Start(n.sink.id, pushes, func(r []message.Result) { result <- r })
 	n.Flush(posted)
-	if receipts != nil {
-		result <- receipts
+	if results != nil {
+		result <- results
 	}
 	return result
 }
@@ -102,7 +102,7 @@ func TestWaitingPushFailsInTimeAndDelaysNoOtherKey(t *testing.T) {
 		}
 		r := <-result
 		if waited := time.Since(began); !errors.Is(r[0].Err, message.ErrUnreachable) || r[1].Err != nil || (waited-maxPushWait).Abs() > 50*time.Millisecond {
-			t.Errorf("after %v, the receipts are %+v; want only the first to fail, after %v", waited, r, maxPushWait)
+			t.Errorf("after %v, the results are %+v; want only the first to fail, after %v", waited, r, maxPushWait)
 		}
 
 		time.Sleep(2 * maxPushWait)
@@ -181,7 +181,7 @@ func TestOnlyIdempotentPushesAreRepeated(t *testing.T) {
 				nodes[2].registry.remove()
 				r := <-sent
 				if !r[0].Duplicate || !r[1].Stored || r[1].Duplicate || !errors.Is(r[2].Err, message.ErrUnknown) || !errors.Is(r[3].Err, message.ErrUnknown) {
-					t.Errorf("the receipts of the sent pushes are %+v", r)
+					t.Errorf("the results of the sent pushes are %+v", r)
 				}
 				if err := (<-held)[0].Err; err != nil {
 					t.Errorf("a push after a missed heartbeat returned %v", err)
@@ -251,7 +251,7 @@ func TestLocalPushDoesNotOvertakeWaitingPush(t *testing.T) {
 		waitFor(t, "the key has moved", func() bool { return n.Owns(key) })
 		second := n.startPush(storedPush(key, "2", ""))
 		if a, b := (<-first)[0], (<-second)[0]; a.Err != nil || b.Err != nil || a.ID >= b.ID {
-			t.Errorf("the receipts are %+v and %+v, want increasing IDs", a, b)
+			t.Errorf("the results are %+v and %+v, want increasing IDs", a, b)
 		}
 	})
 }

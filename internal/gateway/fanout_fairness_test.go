@@ -62,7 +62,7 @@ func TestBroadcastSpansTurns(t *testing.T) {
 		t.Errorf("a publisher did %d writes, want at most %d", writes, publisherWrites)
 	}
 	f.keys.post("b", false)
-	f.loop.drainInbox()
+	f.loop.drainQueue()
 	for before := writes; f.loop.fanout.Run(f.loop, turnBudget); before = writes {
 		if n := writes - before; n > turnBudget {
 			t.Fatalf("a turn of the loop did %d writes, want at most %d", n, turnBudget)

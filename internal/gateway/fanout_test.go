@@ -98,7 +98,7 @@ func (f *fakeLoop) withCommonActions(actions map[string]func(*rapid.T)) map[stri
 	actions["fail"] = to(func(c *conn) { f.engine.fails[c.fd] = true })
 	actions["full"] = to(func(c *conn) { f.engine.full[c.fd] = true })
 	actions["make writable"] = to(func(c *conn) { f.engine.makeWritable(f.loop, c) })
-	actions["drain"] = func(*rapid.T) { f.loop.drainInbox() }
+	actions["drain"] = func(*rapid.T) { f.loop.drainQueue() }
 	actions["fan out"] = func(t *rapid.T) { f.loop.fanout.Run(f.loop, rapid.IntRange(1, 5).Draw(t, "budget")) }
 	return actions
 }

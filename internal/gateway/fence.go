@@ -8,9 +8,9 @@ import (
 // A node that was frozen or cut off may have missed that a client's access has ended. It must not
 // send that client anything newer, not even in the moment in which all goroutines resume at once.
 //
-// Every message and every result of a read reaches a loop through its inbox. So the loop asks
-// Config.MayServe after it has taken items from the inbox, and before it handles them. If the answer
-// is yes, the items are older than any request that the node may have missed.
+// Every message and every result of a read reaches a loop through its input queue. So the loop asks
+// Config.MayServe after it has taken items from the input queue, and before it handles them. If the
+// answer is yes, the items are older than any request that the node may have missed.
 
 // fence is the part of a loop that closes the clients' connections when the node may not serve them.
 type fence struct {

@@ -179,7 +179,7 @@ func checkEmpty(t *testing.T, l *loop) {
 	eventually(t, "messages to deliver", func() (int, bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return len(l.fanout.active), len(l.fanout.active) == 0 && l.inbox.bytes.Load() == 0
+		return len(l.fanout.active), len(l.fanout.active) == 0 && l.queue.bytes.Load() == 0
 	})
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -149,7 +149,7 @@ func TestMassCloseDoesNotBlockHeartbeats(t *testing.T) {
 				l.turn()
 				answered := make(chan struct{})
 				var flusher sync.WaitGroup
-				// Process the inbox, as a running loop would when input arrives.
+				// Process the input queue, as a running loop would when input arrives.
 				flusher.Go(func() {
 					for ; !isClosed(answered); time.Sleep(time.Millisecond) {
 						l.Flush()
@@ -202,7 +202,7 @@ func addSubscriber(t *testing.T, pair func() (ours, peer net.Conn), g *Gateway, 
 			}
 			return peer
 		case <-time.After(time.Millisecond):
-			g.loops[0].Flush() // Process the inbox, as a running loop would.
+			g.loops[0].Flush() // Process the input queue, as a running loop would.
 		}
 	}
 }

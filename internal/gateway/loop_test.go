@@ -56,17 +56,17 @@ func TestLongTurnCausesNoTimeout(t *testing.T) {
 	}
 }
 
-// A goroutine that finds the loop locked leaves its work in the inbox. That work must be done even
-// if the loop is about to end.
-func TestLoopEmptiesInboxBeforeEnding(t *testing.T) {
+// A goroutine that finds the loop locked leaves its work in the input queue. That work must be done
+// even if the loop is about to end.
+func TestLoopEmptiesInputQueueBeforeEnding(t *testing.T) {
 	t.Parallel()
 	g, _, _ := newTestGateway(t, EngineAuto)
 	defer g.Run(canceledContext())
 	l, done := g.loops[0], false
-	l.inbox.put(inboxItem{do: func(*loop) { done = true }})
+	l.queue.put(queueItem{do: func(*loop) { done = true }})
 	l.run(canceledContext())
 	if !done {
-		t.Error("the loop ended before it had emptied its inbox")
+		t.Error("the loop ended before it had emptied its input queue")
 	}
 }
 

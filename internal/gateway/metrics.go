@@ -63,7 +63,7 @@ func (g *Gateway) Register(reg prometheus.Registerer) {
 	gauge(reg, "gopush_requests_waiting", "Calls and HTTP reads that wait behind other requests for the same key.", g.keyQueues.Waiting.Load)
 	counter(reg, "gopush_requests_shed_total", "Calls and HTTP reads that were not run, because they would have begun too late or their client had left.", nil, &g.keyQueues.Refused)
 	gauge(reg, "gopush_inbox_bytes", "Bytes of message payloads that are queued for the event loops.", func() int64 {
-		return g.loops.Sum(func(l *loop) int64 { return l.inbox.bytes.Load() })
+		return g.loops.Sum(func(l *loop) int64 { return l.queue.bytes.Load() })
 	})
 }
 

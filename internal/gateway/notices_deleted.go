@@ -23,7 +23,7 @@ var _ channel.DeletionSink = (*loop)(nil)
 
 // NotifyDeleted implements channel.DeletionSink.
 func (l *loop) NotifyDeleted(ch *channel.Channel, ref uint32, d *message.Deletion, notified chan<- int) {
-	l.inbox.put(inboxItem{do: func(l *loop) {
+	l.queue.put(queueItem{do: func(l *loop) {
 		notice := d.AppendJSON(nil)
 		l.closeSubscribers(ch, ref, func(c *conn) bool {
 			return !c.isClosing() && l.subs.BySet(c, ref).kinds&liveKinds != 0 && sendDeleted(l, c, notice)

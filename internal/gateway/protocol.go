@@ -12,8 +12,8 @@ import (
 //
 //	bytes ─> Read ─┬─ Step.Reply ──────────────────────────────> answer
 //	               ├─ Step.Join ─> token, key ─> Joined ───────> answer, then messages
-//	               ├─ Step.Push ─> receipts ─> Step.Answer ────> answer
-//	               ├─ Step.Work ─> a goroutine that may block ─> answer
+//	               ├─ Step.Push ─> results ─> Step.Answer ─────> answer
+//	               ├─ Step.Job ─> a goroutine that may block ──> answer
 //	               └─ Step.Wait ─> stored messages ────────────> answer
 //
 // One value serves all connections concurrently, so it must be immutable. Event loops call the
@@ -60,20 +60,50 @@ type Releasing interface {
 
 // Step holds the immediate answer to a request and describes the work that the gateway must do for
 // the request. The requests of a connection start, and are answered, in order. A push starts
-// without waiting for earlier pushes. If a request sets Work, Ask, Join or Wait, the next request
-// starts only when that operation has finished.
+// without waiting for earlier pushes. If a request sets Job, Join or Wait, the next request starts
+// only when that operation has finished.
 type Step struct {
 	Reply []byte // the protocol appends its immediate answer here
 
-	Push []message.Push
+	// The operation, if the request needs one.
+	Join []Join         // subscribe to keys
+	Push []message.Push // push messages, and then call Answer
+	Job  Job            // run a function that may block
+	Wait *Wait          // wait for stored messages
+
 	// Answer appends the answer for the pushes in the field Push. If Answer is nil, no answer is
 	// sent. The argument "last" is true if the connection is closed after this answer.
-	Answer func(dst []byte, receipts []message.Result, last bool) []byte
+	Answer func(dst []byte, results []message.Result, last bool) []byte
 
+	// Later postpones the request. If it is set and Read returns 0, the gateway passes the request
+	// to Read again once the requests in progress are answered.
+	Later bool
+
+	// The end of the connection.
+	HandOver    bool   // hand this request and the rest of the connection over to net/http
+	Close       Reason // if not 0, the connection is closed once all requests are answered
+	CloseDetail string // text that a WebSocket close frame adds to the reason
+
+	Scratch any // scratch space of the protocol, kept between calls on the same event loop
+}
+
+// Job is the part of a request that may block, and therefore runs outside the event loop. It has
+// either Work or Ask. The other fields are optional.
+type Job struct {
 	// Work runs on a goroutine and may block. It appends the answer to dst. If it also returns a
 	// function, the event loop calls that function afterwards. If Read returned 0 for this request,
 	// Read gets the same request again after Work has finished.
-	Work     func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
+	Work func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
+
+	// Ask is like Work, but for work that waits for the application's backend. It takes no worker
+	// from the store's reads, and its context has no timeout. MaxReply and Short do not apply.
+	Ask func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
+
+	// Short is tried before Work. It needs only a small reservation of memory, so many more calls
+	// can run at once. It may read at most ShortReply bytes of payload, and must have no side
+	// effects. It reports whether it has appended the answer. If it has not, Work is called.
+	Short func(ctx context.Context, dst []byte) (answer []byte, ok bool)
+
 	MaxReply int    // maximum payload bytes in the answer of Work; 0 for a short answer
 	Busy     []byte // the answer if too many jobs are queued to run Work
 
@@ -85,35 +115,12 @@ type Step struct {
 
 	// Background lets the next requests start while Work waits or runs, and lets their immediate
 	// answers overtake its answer, which must be short. The Work of a connection still runs in
-	// order. A protocol that sets Background must set it for all Work, and must not use Push or
-	// Ask.
+	// order. A protocol that sets Background must set it for all Work, and must not use Ask or
+	// Step.Push.
 	Background bool
-
-	// Ask is like Work, but for work that waits for the application's backend. It takes no worker
-	// from the store's reads, and its context has no timeout. MaxReply and Short do not apply.
-	Ask func(ctx context.Context, dst []byte) (answer []byte, then func(Session))
-
-	// Short is tried before Work. It needs only a small reservation of memory, so many more calls
-	// can run at once. It may read at most ShortReply bytes of payload, and must have no side
-	// effects. It reports whether it has appended the answer. If it has not, Work is called. Short
-	// may be nil.
-	Short func(ctx context.Context, dst []byte) (answer []byte, ok bool)
-
-	Join []Join
-	Wait *Wait
-
-	// Later postpones the request. If it is set and Read returns 0, the gateway passes the request
-	// to Read again once the requests in progress are answered.
-	Later    bool
-	HandOver bool // hand this request and the rest of the connection over to net/http
-
-	Close  Reason // if not 0, the connection is closed once all requests are answered
-	Detail string // text that a WebSocket close frame adds to the reason
-
-	Scratch any // scratch space of the protocol, kept between calls on the same event loop
 }
 
-// ShortReply is the most bytes of payload that Step.Short may read.
+// ShortReply is the most bytes of payload that Job.Short may read.
 const ShortReply = maxShortBacklog
 
 // Gap describes a place in a key's history where messages have expired or been deleted.

@@ -40,7 +40,7 @@ func preparePush(tb testing.TB, payload []byte, pipelined int) func() {
 	return func() {
 		l.requests.NewTurn()
 		l.input(c, in)
-		l.drainInbox()
+		l.drainQueue()
 		for l.fanout.Run(l, turnBudget) {
 			continue
 		}

@@ -25,7 +25,7 @@ type serverSteps struct {
 func (s *serverSteps) isEmpty() bool { return len(s.waiting) == 0 && s.deferred == 0 }
 
 // Do performs a Step that the client has not requested, such as a subscription that the server
-// starts. The function f fills in the Step. Do calls f immediately, unless the Step.Work or
+// starts. The function f fills in the Step. Do calls f immediately, unless the Step.Job or
 // Step.Join of an earlier step is still running. In that case f is called afterwards, or never if
 // the connection closes first. Steps are performed in the order of the calls.
 //

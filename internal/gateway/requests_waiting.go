@@ -27,12 +27,12 @@ type Unordered interface {
 func (call *call) start(l *loop, c *conn, pushes []message.Push) ([]message.Result, channel.SinkSet) {
 	keys, mayWait := l.g.cfg.Keys.(waitingKeys)
 	if !mayWait {
-		return l.g.cfg.Keys.Start(l.id, pushes, call.postReceiptsFunc)
+		return l.g.cfg.Keys.Start(l.id, pushes, call.postResultsFunc)
 	}
 	if p := c.requestState(); p != nil && p.inputEnded {
 		call.hasLeft.Store(true)
 	}
-	return keys.StartFor(call, l.id, pushes, call.postReceiptsFunc)
+	return keys.StartFor(call, l.id, pushes, call.postResultsFunc)
 }
 
 // HasLeft implements message.Caller.

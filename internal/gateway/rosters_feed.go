@@ -89,7 +89,7 @@ func (feed *rosterFeed) compact() {
 	feed.kept = len(feed.pending)
 }
 
-// schedule starts the next pass when the loop runs its tasks, after it has emptied its inbox.
+// schedule starts the next pass when the loop runs its tasks, after it has emptied its input queue.
 func (feed *rosterFeed) schedule(l *loop) {
 	var pass *rosterPass
 	l.tasks = append(l.tasks, func(budget int) (more bool) {

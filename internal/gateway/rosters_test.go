@@ -105,9 +105,9 @@ func TestMembersFollowFromTheListAndItsChanges(t *testing.T) {
 				}
 				f.g.rosters.SetRemote("other", name, []RosterEntry{e}, isComplete)
 			},
-			"node dies": func(*rapid.T) { f.g.rosters.RemoveNode("other"); clear(remote) },
-			"inbox":     func(*rapid.T) { f.drainInbox() },
-			"one write": func(*rapid.T) { f.runTasks(1) },
+			"node dies":   func(*rapid.T) { f.g.rosters.RemoveNode("other"); clear(remote) },
+			"input queue": func(*rapid.T) { f.drainQueue() },
+			"one write":   func(*rapid.T) { f.runTasks(1) },
 		})
 		f.turn()
 		for _, user := range local {

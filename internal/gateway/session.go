@@ -122,7 +122,7 @@ func (s Session) Draining() (retry time.Duration, yes bool) {
 // IsBusy reports whether requests are in progress that have not been answered.
 func (s Session) IsBusy() bool {
 	p := s.c.requestState()
-	return p != nil && (len(p.calls) > 0 || p.exclusive || p.waitsForInbox)
+	return p != nil && (len(p.calls) > 0 || p.exclusive || p.waitsForQueueSpace)
 }
 
 // IsPartial reports whether only a part of the next request has arrived.
@@ -131,9 +131,9 @@ func (s Session) IsPartial() bool {
 	return p != nil && p.partial
 }
 
-// HasInboxSpace reports whether the inboxes of the event loops have space for another push. If not,
-// Protocol.Read must set Step.Later. Read then gets the request again when there is space.
-func (s Session) HasInboxSpace() bool { return !s.l.requests.WaitsForInbox(s.l, s.c) }
+// HasQueueSpace reports whether the input queues of the event loops have space for another push. If
+// not, Protocol.Read must set Step.Later. Read then gets the request again when there is space.
+func (s Session) HasQueueSpace() bool { return !s.l.requests.WaitsForQueueSpace(s.l, s.c) }
 
 // UnreadFor returns for how long the client has read none of its pending output, or 0 if no output
 // is pending.

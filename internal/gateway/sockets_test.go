@@ -232,7 +232,7 @@ func TestHugeCrowdLosesOnlyItsLargestStalledClients(t *testing.T) {
 }
 
 // The messages exceed both limits together.
-func TestPrivateBurstWaitsInTheInbox(t *testing.T) {
+func TestPrivateBurstWaitsInTheInputQueue(t *testing.T) {
 	t.Parallel()
 	for kind, client := range map[string]poll.Progress{"healthy": healthyClient, "slow": slowClient, "stalled": stalledClient, "tunnel": tunnelClient} {
 		runWithKernel(t, kind, func(t *testing.T, k *fakeKernel) {

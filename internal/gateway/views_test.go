@@ -59,8 +59,8 @@ func (f *redisLoop) pushColored(payload, color string, expire time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	push := message.Push{Key: "k", Payload: []byte(payload), Expire: expire, Meta: &message.Meta{Tags: map[string]string{"color": color}}}
-	if receipts := f.hub.Publish(f.t.Context(), []message.Push{push}); receipts[0].Err != nil {
-		f.t.Fatal(receipts[0].Err)
+	if results := f.hub.Publish(f.t.Context(), []message.Push{push}); results[0].Err != nil {
+		f.t.Fatal(results[0].Err)
 	}
 }
 
@@ -165,7 +165,7 @@ func TestViewsDeliverWhatSubscribersAskFor(t *testing.T) {
 			"read":          func(*rapid.T) { f.runJobs() },
 			"deliver":       func(*rapid.T) { f.turn() },
 			"deliver some": func(t *rapid.T) {
-				f.drainInbox()
+				f.drainQueue()
 				f.fanout.Run(f.loop, rapid.IntRange(1, 4).Draw(t, "budget"))
 			},
 		})
@@ -237,7 +237,7 @@ func TestFilterIsEvaluatedOnceForAllSubscribers(t *testing.T) {
 		all = append(all, f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: plain{}, Filter: colorFilter(fmt.Sprint(i % 100))}}))
 	}
 	f.pushColored("m", "7", 0)
-	f.drainInbox()
+	f.drainQueue()
 	if more := f.fanout.Run(f.loop, 55); more {
 		t.Error("a message for 50 of 5000 subscribers needs more than 55 steps")
 	}
@@ -260,7 +260,7 @@ func TestLargeFiltersDoNotDelayOtherSubscribers(t *testing.T) {
 	}
 	other := f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: plain{}}})
 	f.pushColored("m", "red", 0)
-	f.drainInbox()
+	f.drainQueue()
 	if more := f.fanout.Run(f.loop, turnBudget); !more || f.got[other.fd].Len() == 0 {
 		t.Errorf("after one turn, more = %t and the last subscriber has %q; want an unfinished pass, and the message", more, f.got[other.fd])
 	}

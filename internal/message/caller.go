@@ -5,7 +5,7 @@ import "context"
 // Caller represents the sender of pushes that may have to wait, because the node that owns their
 // key cannot be reached. Its methods may be called from any goroutine, and must not block.
 type Caller interface {
-	// HasLeft reports whether the sender no longer waits for the receipts. Its waiting pushes then
+	// HasLeft reports whether the sender no longer waits for the results. Its waiting pushes then
 	// fail with ErrUnreachable.
 	HasLeft() bool
 	// NoteWait is called when some of the pushes have begun to wait.

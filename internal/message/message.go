@@ -1,5 +1,5 @@
 // Package message defines the types that all other packages share: messages, their IDs, keys,
-// pushes and receipts.
+// pushes and results.
 //
 // The IDs of a key only ever increase. A key that passes CheckKey can be used in a log line, a URL
 // and a stored record. The package does not depend on any protocol, store or clock.

@@ -48,7 +48,7 @@ func (m *Message) VisiblePrev() int64 {
 // StreamWrite is a message of a stream that is about to be stored; see channel.Streams.
 type StreamWrite interface {
 	Push() *Push
-	// Finish is called once with the receipt of the push, and turns it into the receipt of the
+	// Finish is called once with the result of the push, and turns it into the result of the
 	// request. It is called with locks held, so it must neither block nor call the hub.
 	Finish(*Result)
 }

@@ -101,11 +101,11 @@ func (d *testClient) expect(part string) {
 // push stores a message, and returns its ID.
 func (n *Node) push(t *testing.T, key, payload string) int64 {
 	t.Helper()
-	receipt := n.keys.Publish(t.Context(), []message.Push{{Key: key, Payload: []byte(payload), Expire: time.Hour}})[0]
-	if receipt.Err != nil {
-		t.Fatal(receipt.Err)
+	result := n.keys.Publish(t.Context(), []message.Push{{Key: key, Payload: []byte(payload), Expire: time.Hour}})[0]
+	if result.Err != nil {
+		t.Fatal(result.Err)
 	}
-	return receipt.ID
+	return result.ID
 }
 
 // waitForRecords polls the records of key until ok returns true, and returns them.

@@ -25,10 +25,10 @@ type LoopRoute struct {
 
 // A LoopAnswer appends the headers of a response without a body to dst, each with its line ending.
 // If it returns an error, the client gets an error response instead.
-type LoopAnswer func(dst []byte, receipt message.Result) (headers []byte, status int, err error)
+type LoopAnswer func(dst []byte, result message.Result) (headers []byte, status int, err error)
 
 // loopPusher is the type of the result of AdminHandler.Pushes.
-type loopPusher = func(r *http1.Request) ([]message.Push, func(dst []byte, receipts []message.Result, last bool) []byte)
+type loopPusher = func(r *http1.Request) ([]message.Push, func(dst []byte, results []message.Result, last bool) []byte)
 
 // PushesWith returns a function that is like Pushes, but whose handlers also serve rt.
 func (h *AdminHandler) PushesWith(rt LoopRoute) func(from trust.Caller, peer string) loopPusher {
@@ -62,9 +62,9 @@ func (rt *loopRoute) handle(c caller, r *http1.Request) ([]message.Push, func([]
 	if answer == nil {
 		return nil, nil
 	}
-	return []message.Push{push}, func(dst []byte, receipts []message.Result, last bool) []byte {
+	return []message.Push{push}, func(dst []byte, results []message.Result, last bool) []byte {
 		now := time.Now()
-		dst, status := rt.appendResponse(dst, answer, receipts[0], rt.admin.dates.format(now), last)
+		dst, status := rt.appendResponse(dst, answer, results[0], rt.admin.dates.format(now), last)
 		rt.metrics.observe(status, now.Sub(startedAt))
 		return dst
 	}
@@ -80,9 +80,9 @@ func hasDotOrEmptySegment(key string) bool {
 	return false
 }
 
-func (rt *loopRoute) appendResponse(dst []byte, answer LoopAnswer, receipt message.Result, date string, last bool) (_ []byte, status int) {
+func (rt *loopRoute) appendResponse(dst []byte, answer LoopAnswer, result message.Result, date string, last bool) (_ []byte, status int) {
 	start := len(dst)
-	dst, status, err := answer(dst, receipt)
+	dst, status, err := answer(dst, result)
 	if err != nil {
 		dst, head := rt.admin.appendError(dst[:start], rt.Path, err)
 		return head.insertBeforeBody(dst, start, date, last), head.status

@@ -79,8 +79,8 @@ func (n *meteredNode) viaLoop(t *testing.T, trust listenerAddress, request []byt
 	clear(request) // The pushes must not retain the request.
 	ctx, cancel := t.Context(), func() {}
 	defer cancel()
-	receipts := n.keys.Publish(ctx, pushes)
-	return bytes.TrimPrefix(answer([]byte("before"), receipts, false), []byte("before"))
+	results := n.keys.Publish(ctx, pushes)
+	return bytes.TrimPrefix(answer([]byte("before"), results, false), []byte("before"))
 }
 
 // viaHTTP answers request as net/http does.
@@ -346,13 +346,13 @@ func TestLoopPushAllocations(t *testing.T) {
 	n := newMeteredNode()
 	pusher := loopback.admin(n.Config).connectionHandler("127.0.0.1:5")
 	raw := []byte(postRequest("/v1/push/some-key?expire=0", "hello"))
-	receipts := []message.Result{{ID: firstID}}
+	results := []message.Result{{ID: firstID}}
 	dst := make([]byte, 0, 1<<10)
 	var r http1.Request
 	got := testing.AllocsPerRun(1000, func() {
 		http1.Parse(&r, raw, http1.Limits{MaxHeaderBytes: 1 << 10, MaxBodyBytes: 1 << 10})
 		_, answer := pusher(&r)
-		dst = answer(dst[:0], receipts, false)
+		dst = answer(dst[:0], results, false)
 	})
 	if got > 4 {
 		t.Errorf("%v allocations, want at most 4", got)
@@ -363,13 +363,13 @@ func BenchmarkPlainPush(b *testing.B) {
 	n := newMeteredNode()
 	pusher := loopback.admin(n.Config).connectionHandler("127.0.0.1:5")
 	raw := []byte(postRequest("/v1/push/some-key?expire=0", "hello"))
-	receipts := []message.Result{{ID: firstID}}
+	results := []message.Result{{ID: firstID}}
 	var dst []byte
 	var r http1.Request
 	b.ReportAllocs()
 	for b.Loop() {
 		http1.Parse(&r, raw, http1.Limits{MaxHeaderBytes: 1 << 10, MaxBodyBytes: 1 << 10})
 		_, answer := pusher(&r)
-		dst = answer(dst[:0], receipts, false)
+		dst = answer(dst[:0], results, false)
 	}
 }

@@ -90,11 +90,11 @@ func (r *run) converse(ctx context.Context, c *conversation, rng *rand.Rand) {
 
 // pushForWake pushes a message until it is acknowledged. It returns its ID, or 0 if ctx has ended.
 func (r *run) pushForWake(ctx context.Context, key string, number int, delay time.Duration, rng *rand.Rand) int64 {
-	var receipt struct{ ID string }
-	r.postWithRetries(ctx, rng, &receipt, http.Header{"Idempotency-Key": {fmt.Sprint(number)}}, func(n *Node) string {
+	var result struct{ ID string }
+	r.postWithRetries(ctx, rng, &result, http.Header{"Idempotency-Key": {fmt.Sprint(number)}}, func(n *Node) string {
 		return fmt.Sprintf("http://%s/v1/push/%s?expire=86400&wake_after=%d", n.Admin, url.PathEscape(key), delay/time.Second)
 	})
-	id, _ := message.ParseID(receipt.ID)
+	id, _ := message.ParseID(result.ID)
 	return id
 }
 

@@ -66,7 +66,8 @@ var mayImport = map[string]string{
 
 	"client": "wire",
 	"cmd":    "admin client cluster/etcd cluster/ring web/profiles config feature node peers store cli",
-	"test":   "client cluster/ring testkit cli",
+	"test":   "bench/measure client cluster/ring testkit cli",
+	"bench":  "cli cluster/ring config wire",
 
 	// The simulation runs nodes inside its own process.
 	"test/simulation":          "config feature/events node store",

@@ -39,17 +39,17 @@ func TestFollowDeliversAllEmittedMessages(t *testing.T) {
 		{Key: "k", Payload: big},
 		{Key: "k", Payload: []byte{}, Form: message.Fields},
 	}
-	receipts := two.push(t, pushes...)
+	results := two.push(t, pushes...)
 	one.handler.wait(t, "4 messages", func() bool { return one.handler.count == 4 && one.handler.unflushed == 0 })
 	got := one.handler.messages["k"]
 	for i, at := range []int{0, 1, 3, 4} {
-		m, p, r := got[i], pushes[at], receipts[at]
+		m, p, r := got[i], pushes[at], results[at]
 		if m.Key != "k" || m.ID != r.ID || m.GID != p.GID || m.Form != p.Form || string(m.Payload) != string(p.Payload) || m.Stored() != r.Stored {
 			t.Errorf("message %d = %.100v, want %.100v with ID %d", i, m, p, r.ID)
 		}
 	}
-	if got[2].Prev != receipts[1].ID {
-		t.Errorf("prev of the third is %d, want %d", got[2].Prev, receipts[1].ID)
+	if got[2].Prev != results[1].ID {
+		t.Errorf("prev of the third is %d, want %d", got[2].Prev, results[1].ID)
 	}
 	to.Unfollow("k")
 	// The peer reads commands in order, so the answer to Stats shows that it has read the UNFOLLOW

@@ -56,26 +56,26 @@ func (a *acceptedConn) startCall(c *forwardedCall) {
 		keys.AwaitRoom()
 	}
 	a.links.Stats.ForwardedIn.Add(int64(len(c.pushes)))
-	receipts, posted := keys.Start(a.sink.id, c.pushes, c.sendReceipts)
+	results, posted := keys.Start(a.sink.id, c.pushes, c.sendResults)
 	a.posted |= posted
-	if receipts != nil {
-		c.sendReceipts(receipts)
+	if results != nil {
+		c.sendResults(results)
 	}
 }
 
-// sendReceipts queues the results of the call's pushes for the peer. They are written at the next
-// call of sink.Flush. sendReceipts may be called with locks held.
-func (c *forwardedCall) sendReceipts(receipts []message.Result) {
+// sendResults queues the results of the call's pushes for the peer. They are written at the next
+// call of sink.Flush. sendResults may be called with locks held.
+func (c *forwardedCall) sendResults(results []message.Result) {
 	q := &c.link.queue
 	q.mu.Lock()
-	for from := 0; from < len(receipts); from += maxBatch {
-		batch := receipts[from:min(from+maxBatch, len(receipts))]
+	for from := 0; from < len(results); from += maxBatch {
+		batch := results[from:min(from+maxBatch, len(results))]
 		b := resp.AppendPush(q.reserve(frameBytes+len(batch)*(60+bulkBytes)), 3+3*len(batch))
 		b = append(b, "$8\r\nreceipts\r\n"...)
 		b = appendInt(b, int64(c.number))
 		b = appendInt(b, int64(from))
 		for i := range batch {
-			b = appendReceipt(b, &batch[i])
+			b = appendResult(b, &batch[i])
 		}
 		q.commit(b)
 	}
@@ -83,14 +83,14 @@ func (c *forwardedCall) sendReceipts(receipts []message.Result) {
 	c.link.sink.markDirty(q)
 }
 
-// Values of the STORED field of a receipt.
+// Values of the STORED field of a result.
 const (
 	notStored    = 0
 	storedNow    = 1
 	storedBefore = 2 // a message with the same idempotency key was stored before
 )
 
-func appendReceipt(b []byte, r *message.Result) []byte {
+func appendResult(b []byte, r *message.Result) []byte {
 	if r.Err != nil {
 		b = resp.AppendBulk(b, encodeError(r.Err))
 		return append(b, "$1\r\n0\r\n$1\r\n0\r\n"...)

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// ErrBroken means that a push was sent, and that the link broke before its receipt arrived. It
+// ErrBroken means that a push was sent, and that the link broke before its result arrived. It
 // wraps message.ErrUnknown.
 var ErrBroken = fmt.Errorf("%w: the link broke", message.ErrUnknown)
 

@@ -334,14 +334,14 @@ func startPair(t testing.TB, change func(*link.Config)) (one, two *node, to *lin
 	return one, two, one.links.To("n2")
 }
 
-// publish publishes pushes over a link and returns the receipts.
+// publish publishes pushes over a link and returns the results.
 func publish(t testing.TB, l *link.Link, pushes ...message.Push) []message.Result {
 	t.Helper()
 	done := make(chan []message.Result, 1)
 	l.Publish(pushes, func(r []message.Result) { done <- r })
 	select {
-	case receipts := <-done:
-		return receipts
+	case results := <-done:
+		return results
 	case <-time.After(testTimeout):
 		t.Fatalf("Publish to %s was never answered", l.Name())
 		return nil
@@ -351,11 +351,11 @@ func publish(t testing.TB, l *link.Link, pushes ...message.Push) []message.Resul
 // push publishes directly on the node, without a link.
 func (n *node) push(t testing.TB, pushes ...message.Push) []message.Result {
 	t.Helper()
-	receipts := n.keys.Publish(t.Context(), pushes)
-	for _, r := range receipts {
+	results := n.keys.Publish(t.Context(), pushes)
+	for _, r := range results {
 		if r.Err != nil {
 			t.Fatalf("Publish = %v", r.Err)
 		}
 	}
-	return receipts
+	return results
 }

@@ -73,8 +73,8 @@ func (l *Link) Name() string { return l.name }
 // Up reports whether the link is established.
 func (l *Link) Up() bool { return l.current.Load() != nil }
 
-// AwaitsReceipts reports whether a push that was forwarded to the peer has not been answered yet.
-func (l *Link) AwaitsReceipts() bool {
+// AwaitsResults reports whether a push that was forwarded to the peer has not been answered yet.
+func (l *Link) AwaitsResults() bool {
 	d := l.current.Load()
 	if d == nil {
 		return false
@@ -125,7 +125,7 @@ func (l *Link) remove() {
 	l.removed = true
 	l.mu.Unlock()
 	if d := l.current.Load(); d != nil {
-		d.closeAfterReceipts(ErrRemoved)
+		d.closeAfterResults(ErrRemoved)
 	}
 	sleep.Signal(l.changed)
 }

@@ -272,7 +272,7 @@ func FuzzDialled(f *testing.F) {
 		for range 2 {
 			to.Publish([]message.Push{{Key: "k"}, {Key: "l"}}, func(r []message.Result) {
 				if len(r) != 2 {
-					t.Errorf("%d receipts, want 2", len(r))
+					t.Errorf("%d results, want 2", len(r))
 				}
 				answered.Done()
 			})

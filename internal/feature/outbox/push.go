@@ -44,14 +44,14 @@ func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
 	// Rows wait for a new owner in the table, so that they do not delay the rows of other keys.
 	ctx = message.WithoutWaiting(ctx)
 	batch, pushes := r.selectBatch(rows)
-	receipts := r.cfg.Publish(ctx, pushes)
+	results := r.cfg.Publish(ctx, pushes)
 	waiting := map[string]bool{} // keys with a row in rest
 	next := 0                    // index in batch
 	for _, row := range rows {
 		err := message.ErrSkipped
 		if next < len(batch) && batch[next] == row {
-			row.receipt = &receipts[next]
-			err = row.receipt.Err
+			row.result = &results[next]
+			err = row.result.Err
 			next++
 		}
 		switch {
@@ -72,11 +72,11 @@ func (r *Relay) pushRound(ctx context.Context, rows []*row) (rest []*row) {
 	return rest
 }
 
-// pushAlone pushes one row, and keeps the receipt in it.
+// pushAlone pushes one row, and keeps the result in it.
 func (r *Relay) pushAlone(ctx context.Context, row *row) error {
-	receipts := r.cfg.Publish(ctx, []message.Push{r.newPush(row)})
-	row.receipt = &receipts[0]
-	return row.receipt.Err
+	results := r.cfg.Publish(ctx, []message.Push{r.newPush(row)})
+	row.result = &results[0]
+	return row.result.Err
 }
 
 // selectBatch returns the rows that can be passed to one call of Publish, and their pushes.

@@ -22,7 +22,7 @@ import (
 )
 
 // Writers number their messages with a counter in a locked row, so each key must get 1, 2, 3 and so
-// on. Two relays read at once through PgBouncer. Some pushes fail, and some receipts are lost.
+// on. Two relays read at once through PgBouncer. Some pushes fail, and some results are lost.
 func TestOnceAndInOrderWithConcurrentWriters(t *testing.T) {
 	t.Parallel()
 	const writers, transactions, keys = 6, 60, 4

@@ -79,10 +79,10 @@ func (r *Relay) deleteErased(ctx context.Context, rows []*row) {
 // mayBeStored reports whether the latest push of a row may have stored or scheduled a message.
 func (r *Relay) mayBeStored(row *row) bool {
 	isCancellation := row.schedule != nil && row.schedule.Cancels
-	if row.receipt == nil || isCancellation || r.newPush(row).Expire == 0 {
+	if row.result == nil || isCancellation || r.newPush(row).Expire == 0 {
 		return false
 	}
-	return row.receipt.Err == nil || errors.Is(row.receipt.Err, message.ErrUnknown)
+	return row.result.Err == nil || errors.Is(row.result.Err, message.ErrUnknown)
 }
 
 // tryDeleteErased uses the store only if rows are gone, so that a slow store is not asked in vain.
@@ -128,13 +128,13 @@ func (r *Relay) deleteMessages(ctx context.Context, key string, rows []*row) err
 		if row.schedule != nil {
 			continue
 		}
-		if row.receipt.Err != nil && pushErr == nil {
+		if row.result.Err != nil && pushErr == nil {
 			// The outcome is unknown. Repeating the push reveals the message's ID, and its
 			// idempotency key keeps the first attempt from being stored later.
 			pushErr = r.pushAlone(ctx, row)
 		}
-		if row.receipt.Err == nil {
-			ids = append(ids, row.receipt.ID)
+		if row.result.Err == nil {
+			ids = append(ids, row.result.ID)
 		}
 	}
 	if len(ids) == 0 {

@@ -115,14 +115,14 @@ func TestFrozenRelayLeavesNoMessageOfAnErasedUser(t *testing.T) {
 	a.expect("untouched", "text")
 }
 
-func TestFrozenRelayDeletesAMessageWhoseReceiptWasLost(t *testing.T) {
+func TestFrozenRelayDeletesAMessageWhoseResultWasLost(t *testing.T) {
 	t.Parallel()
 	a := newApp(t)
 	a.exec("SELECT gopush.push('erased', 'text')")
 	r := a.startRelay(func(cfg *outbox.Config) {
 		cfg.Publish = func(ctx context.Context, pushes []message.Push) []message.Result {
-			if receipts := a.hub.Publish(ctx, pushes); receipts[0].Duplicate {
-				return receipts
+			if results := a.hub.Publish(ctx, pushes); results[0].Duplicate {
+				return results
 			}
 			return []message.Result{{Err: message.ErrUnknown}}
 		}

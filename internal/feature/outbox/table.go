@@ -56,7 +56,7 @@ type row struct {
 	priority          message.Priority
 	meta              *message.Meta
 	schedule          *message.Schedule
-	receipt           *message.Result // of the latest push; nil before the first
+	result            *message.Result // of the latest push; nil before the first
 }
 
 // finishedRow identifies a row that was pushed or rejected, and must be deleted from the outbox.

@@ -117,8 +117,8 @@ func (r *Relay) advanceCancellations(ctx context.Context, s snapshot) {
 	for i, row := range rows {
 		pushes[i] = r.newPush(row)
 	}
-	for i, receipt := range r.cfg.Publish(ctx, pushes) {
-		if receipt.Err == nil {
+	for i, result := range r.cfg.Publish(ctx, pushes) {
+		if result.Err == nil {
 			r.finish(rows[i], nil)
 		}
 	}

@@ -72,16 +72,16 @@ func TestCancellationOvertakesRowsThatTheStoreRefuses(t *testing.T) {
 	a := newApp(t)
 	var accepted recorder
 	a.startRelayWith(func(_ context.Context, pushes []message.Push) []message.Result {
-		receipts, err := make([]message.Result, len(pushes)), error(nil)
+		results, err := make([]message.Result, len(pushes)), error(nil)
 		for i, p := range pushes {
 			if err == nil && p.Schedule != nil && p.Schedule.Cancels {
 				err = accepted.record(p)
 			} else {
 				err = message.ErrUnavailable
 			}
-			receipts[i].Err = err
+			results[i].Err = err
 		}
-		return receipts
+		return results
 	})
 	a.exec(`SELECT gopush.push('k', '1'), gopush.schedule('k', 'gone', now(), 'n'), gopush.schedule('k', '2', now(), 'other'),
 		gopush.cancel('k', 'n'), gopush.schedule('k', '3', now(), 'n')`)

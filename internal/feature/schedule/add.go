@@ -31,8 +31,8 @@ func (s *Service) add(ctx context.Context, changes []change) error {
 		if old := current[jobName(&j.Push)]; old != nil {
 			j.replaces = old.id
 		}
-		c.receipt.Duplicate, err = s.recordRequest(ctx, j)
-		if !c.receipt.Duplicate {
+		c.result.Duplicate, err = s.recordRequest(ctx, j)
+		if !c.result.Duplicate {
 			jobs[i] = j
 		}
 		*c.push.Schedule = *j.Schedule

@@ -66,11 +66,11 @@ func (s *Service) deleteMessage(ctx context.Context, f *firing) error {
 	if f.isUnknown {
 		// Repeating the push reveals the message's ID, and keeps the first attempt from being
 		// stored later.
-		receipt := s.pushAlone(ctx, f.newPush())
-		if receipt.Err != nil {
-			return receipt.Err
+		result := s.pushAlone(ctx, f.newPush())
+		if result.Err != nil {
+			return result.Err
 		}
-		f.storedID, f.isUnknown = receipt.ID, false
+		f.storedID, f.isUnknown = result.ID, false
 	}
 	_, err := s.cfg.Delete(ctx, f.key(), f.storedID)
 	return err

@@ -12,7 +12,7 @@ import (
 
 func TestFrozenLeaderLeavesNoMessageOfAnErasedUser(t *testing.T) {
 	t.Parallel()
-	t.Run("with receipts", func(t *testing.T) { testFrozenLeader(t, nil) })
+	t.Run("with results", func(t *testing.T) { testFrozenLeader(t, nil) })
 	t.Run("unknown outcome", func(t *testing.T) { testFrozenLeader(t, message.ErrUnknown) })
 }
 
@@ -22,7 +22,7 @@ func testFrozenLeader(t *testing.T, pushErr error) {
 	leader, other := w.newService(w.store, 0, nil), w.newService(w.store, 0, nil)
 	leader.cfg.Delete = w.store.Delete
 	wasFrozen := false
-	leader.cfg.Publish = func(ctx context.Context, pushes []message.Push) (receipts []message.Result) {
+	leader.cfg.Publish = func(ctx context.Context, pushes []message.Push) (results []message.Result) {
 		if wasFrozen {
 			return []message.Result{{ID: must(w.store.Info(ctx, pushes[0].Key)).Last, Duplicate: true}}
 		}
@@ -33,13 +33,13 @@ func testFrozenLeader(t *testing.T, pushErr error) {
 		w.advance(time.Minute)
 		for _, p := range pushes {
 			must(0, w.append(p))
-			receipt := message.Result{Err: pushErr}
+			result := message.Result{Err: pushErr}
 			if pushErr == nil {
-				receipt.ID = must(w.store.Info(ctx, p.Key)).Last
+				result.ID = must(w.store.Info(ctx, p.Key)).Last
 			}
-			receipts = append(receipts, receipt)
+			results = append(results, result)
 		}
-		return receipts
+		return results
 	}
 	want := map[string]int{"erased#ada": 0, "replaced": 1, "untouched": 1}
 	for key := range want {

@@ -96,11 +96,11 @@ func (w *world) push(r *rand.Rand) {
 	}
 	began := time.Now()
 	_ = owner.serve(func(ctx context.Context) error {
-		receipt := owner.hub.Publish(ctx, []message.Push{push})[0]
-		if receipt.Err == nil {
-			w.locked(func() { w.history.pushes = append(w.history.pushes, pushed{messageName{push.Key, receipt.ID}, began}) })
+		result := owner.hub.Publish(ctx, []message.Push{push})[0]
+		if result.Err == nil {
+			w.locked(func() { w.history.pushes = append(w.history.pushes, pushed{messageName{push.Key, result.ID}, began}) })
 		}
-		return receipt.Err
+		return result.Err
 	})
 }
 

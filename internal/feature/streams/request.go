@@ -106,8 +106,8 @@ func (a *answer) encode() string {
 	return string(c.out)
 }
 
-// receipt returns the receipt of a request that has stored nothing, and has ended with err.
-func (a *answer) receipt(err error) message.Result {
+// result returns the result of a request that has stored nothing, and has ended with err.
+func (a *answer) result(err error) message.Result {
 	for i, refusal := range refusals() {
 		if errors.Is(err, refusal) {
 			a.refusal, a.text, err = i+1, err.Error(), nil

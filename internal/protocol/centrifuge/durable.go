@@ -96,19 +96,19 @@ func (p *Protocol) callStream(s gateway.Session, c *client, cmd *command, do *ga
 	call := streamCall{&p.cfg, c.format, cmd.ID, g, offset, s.ReadReport()}
 	switch {
 	case cmd.RPC.Method == readMethod:
-		do.Work, do.MaxReply = call.read, max(partBytes, message.MaxStreamBatchBytes(s.Limits().MaxMessageBytes))
+		do.Job.Work, do.Job.MaxReply = call.read, max(partBytes, message.MaxStreamBatchBytes(s.Limits().MaxMessageBytes))
 	case s.Limits().Namespaces.For(key).Streams.AllowsStop:
-		do.Work = call.stop
+		do.Job.Work = call.stop
 	default:
 		return actions.Explained{Code: actions.ErrDenied, Cause: errStopDenied}
 	}
-	do.Key, do.MaxWait = key, maxWait
-	do.Busy = c.format.appendAnswer(nil, cmd.ID, nil, actions.ErrBusy)
+	do.Job.Key, do.Job.MaxWait = key, maxWait
+	do.Job.Busy = c.format.appendAnswer(nil, cmd.ID, nil, actions.ErrBusy)
 	return nil
 }
 
 // A streamCall is a call that the client may make. Its methods read and stop are values for
-// gateway.Step.Work.
+// gateway.Job.Work.
 type streamCall struct {
 	cfg    *Config
 	format format

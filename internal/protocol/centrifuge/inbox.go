@@ -44,7 +44,7 @@ func (p *Protocol) unread(s gateway.Session, c *client, cmd *command, do *gatewa
 	markers := p.cfg.Clients.ReadMarkers(s, keys)
 	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) { return p.countUnread(ctx, keys, markers) })
 	if markers.AsksBackend {
-		do.Ask, do.Work = do.Work, nil
+		do.Job.Ask, do.Job.Work = do.Job.Work, nil
 	}
 	return nil
 }

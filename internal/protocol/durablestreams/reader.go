@@ -245,9 +245,9 @@ func (l live) Gap(s gateway.Session, dst []byte, _ gateway.Gap) (notice []byte, 
 func (l live) check(s gateway.Session, rd *reader, do *gateway.Step, mustEnd bool) {
 	key, streamID, offset := rd.key, rd.streamID, rd.offset
 	if mustEnd { // An idle reader is at the end of its stream, where a read finds no data.
-		do.MaxReply = message.MaxStreamBatchBytes(s.Limits().MaxMessageBytes)
+		do.Job.MaxReply = message.MaxStreamBatchBytes(s.Limits().MaxMessageBytes)
 	}
-	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+	do.Job.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		page, err := l.streams.Read(ctx, key, offset, 1)
 		if page.ID != 0 && page.ID != streamID {
 			err = streams.ErrNotFound // Another stream has taken the name.

@@ -1,7 +1,7 @@
 // Package httppush serves simple HTTP push requests directly in the gateway's event loops. It
 // bypasses net/http, whose overhead alone exceeds the cost of the push and its delivery.
 //
-//	request ─> http1.Parse ─> Pusher ─> gateway.Step.Push ─> receipts ─> answer
+//	request ─> http1.Parse ─> Pusher ─> gateway.Step.Push ─> results ─> answer
 //	                └─ any other request ─> net/http
 //
 // A push request is simple if it is small, and both the strict parser http1.Parse and the Pusher
@@ -21,10 +21,10 @@ import (
 )
 
 // A Pusher examines a request on one connection. It returns the pushes that the request asks for,
-// and a function that appends the response for their receipts to dst. The argument last is true for
+// and a function that appends the response for their results to dst. The argument last is true for
 // the final response on the connection. If a Pusher returns no pushes, net/http handles the
 // request. A Pusher must not retain r or block.
-type Pusher = func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Result, last bool) []byte)
+type Pusher = func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, results []message.Result, last bool) []byte)
 
 // Pushers returns the Pusher for a connection from the given caller. The parameter peer is the
 // caller's address, as "IP:PORT".
@@ -78,7 +78,7 @@ func (*Protocol) Name(bool) string { return "http" }
 
 // Read handles one request.
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
-	if !s.HasInboxSpace() {
+	if !s.HasQueueSpace() {
 		do.Later = true
 		return 0
 	}
@@ -125,7 +125,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 // closeAfterAnswer makes the response to a request the last one on its connection.
 func closeAfterAnswer(do *gateway.Step) {
 	answer := do.Answer
-	do.Answer = func(dst []byte, receipts []message.Result, _ bool) []byte { return answer(dst, receipts, true) }
+	do.Answer = func(dst []byte, results []message.Result, _ bool) []byte { return answer(dst, results, true) }
 	do.Close = gateway.Draining
 }
 

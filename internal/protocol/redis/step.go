@@ -52,11 +52,11 @@ func (p *Protocol) applyStep(s gateway.Session, c *client, sc *scratch, do *gate
 // scheduleWork tells the gateway to run a command on a goroutine that may block.
 func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step) {
 	work, mute, isCheck := step.Work, step.Mute, step.Kind == command.Check
-	do.MaxReply, do.Busy = step.MaxReplyBytes, p.busyReply
+	do.Job.MaxReply, do.Job.Busy = step.MaxReplyBytes, p.busyReply
 	if mute {
-		do.Busy = nil
+		do.Job.Busy = nil
 	}
-	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+	do.Job.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		reply, then := work(ctx, dst)
 		if mute {
 			reply = dst
@@ -85,8 +85,8 @@ func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step)
 // scheduleAsk tells the gateway to ask the backend about the keys of a command.
 func (p *Protocol) scheduleAsk(s gateway.Session, c *client, step *command.Step, do *gateway.Step) {
 	ask, from := step.Ask, hooks.Caller{Client: s.ClientID(), Transport: "redis", Address: s.Address()}
-	do.Busy = p.busyReply
-	do.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
+	do.Job.Busy = p.busyReply
+	do.Job.Ask = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		then := ask(ctx, from)
 		return dst, func(s gateway.Session) {
 			user := s.User()
@@ -294,15 +294,15 @@ func (p *Protocol) wait(s gateway.Session, c *client, step *command.Step, do *ga
 	}
 }
 
-// requireGrants makes do.Work check the grants before and after it runs, as grant.Use does. If the
-// work has exactly one reply, a refusal replaces that reply. Otherwise, and after a removal, the
-// connection is closed, as it is when a subscription ends.
+// requireGrants makes do.Job.Work check the grants before and after it runs, as grant.Use does. If
+// the work has exactly one reply, a refusal replaces that reply. Otherwise, and after a removal,
+// the connection is closed, as it is when a subscription ends.
 func (p *Protocol) requireGrants(grants []grant.Grant, hasOneReply bool, do *gateway.Step) {
 	if len(grants) == 0 {
 		return
 	}
-	work := do.Work
-	do.Work = func(ctx context.Context, dst []byte) (reply []byte, then func(gateway.Session)) {
+	work := do.Job.Work
+	do.Job.Work = func(ctx context.Context, dst []byte) (reply []byte, then func(gateway.Session)) {
 		err := checkAll(grants)
 		if err == nil {
 			reply, then = work(ctx, dst)

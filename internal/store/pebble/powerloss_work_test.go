@@ -159,9 +159,9 @@ func (w *worker) push(k *keyModel) *operation {
 		pushes[i] = message.Push{Key: k.name, Payload: []byte(p.payload), Expire: p.expire, Trim: p.trim, IDs: p.ids, IdemKey: []byte(p.idem)}
 	}
 	a.do = func() (func(*keyState), error) {
-		receipts := w.hub.Publish(context.Background(), pushes)
+		results := w.hub.Publish(context.Background(), pushes)
 		return func(s *keyState) {
-			for i, r := range receipts {
+			for i, r := range results {
 				if errors.Is(r.Err, message.ErrUnknown) {
 					a.unknown = append(a.unknown, a.push[i])
 				}
@@ -173,14 +173,14 @@ func (w *worker) push(k *keyModel) *operation {
 				}
 				s.push(a.push[i], r.ID)
 			}
-		}, firstUnexpectedError(receipts)
+		}, firstUnexpectedError(results)
 	}
 	return a
 }
 
-// firstUnexpectedError returns the first unexpected error in receipts.
-func firstUnexpectedError(receipts []message.Result) error {
-	for _, r := range receipts {
+// firstUnexpectedError returns the first unexpected error in results.
+func firstUnexpectedError(results []message.Result) error {
+	for _, r := range results {
 		if r.Err != nil && !errors.Is(r.Err, message.ErrIDAhead) && !errors.Is(r.Err, message.ErrSkipped) {
 			return r.Err
 		}

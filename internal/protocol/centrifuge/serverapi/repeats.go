@@ -62,17 +62,17 @@ func (f *repeatFilter) publishOnce(ctx context.Context, keys Keys, p *publishPar
 	if id, isRepeat := findRepeat(found[0], p); isRepeat {
 		return id, nil
 	}
-	receipt := keys.Publish(ctx, []message.Push{push})[0]
-	if receipt.Err != nil {
-		return 0, receipt.Err
+	result := keys.Publish(ctx, []message.Push{push})[0]
+	if result.Err != nil {
+		return 0, result.Err
 	}
 	if p.Version > 0 {
-		item.Value = web.EncodeJSON(lastVersion{p.Version, p.VersionEpoch, storedID(receipt)})
+		item.Value = web.EncodeJSON(lastVersion{p.Version, p.VersionEpoch, storedID(result)})
 	}
 	// The message has been published, so reporting a failure here would only make the caller send it
 	// again.
 	_ = f.items.PutItems(ctx, []store.Item{item})
-	return storedID(receipt), nil
+	return storedID(result), nil
 }
 
 // PublishVersion pushes a message unless its key has had the same or a higher version, as the

@@ -115,15 +115,15 @@ func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (fa
 	var rejected []string
 	for chunk := range slices.Chunk(valid, maxPushes) {
 		pushes := pushesForKeys(chunk, p)
-		receipts := s.cfg.Keys.Publish(ctx, pushes)
-		s.messageProcesses.save(ctx, pushes, receipts)
-		for i, receipt := range receipts {
+		results := s.cfg.Keys.Publish(ctx, pushes)
+		s.messageProcesses.save(ctx, pushes, results)
+		for i, result := range results {
 			switch {
-			case receipt.Err == nil:
-			case p.IDs != message.IDRange{} && (errors.Is(receipt.Err, message.ErrIDTooLow) || errors.Is(receipt.Err, message.ErrIDAhead)):
+			case result.Err == nil:
+			case p.IDs != message.IDRange{} && (errors.Is(result.Err, message.ErrIDTooLow) || errors.Is(result.Err, message.ErrIDAhead)):
 				rejected = append(rejected, chunk[i])
 			default:
-				failed, reason = append(failed, chunk[i]), receipt.Err
+				failed, reason = append(failed, chunk[i]), result.Err
 			}
 		}
 	}

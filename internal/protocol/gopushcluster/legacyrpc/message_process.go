@@ -139,21 +139,21 @@ func (o *messageProcessClient) read(ctx context.Context, key string, after int64
 
 // save copies the messages that gopush has stored to a message process. A failure does not fail the
 // push.
-func (o *messageProcessClient) save(ctx context.Context, pushes []message.Push, receipts []message.Result) {
+func (o *messageProcessClient) save(ctx context.Context, pushes []message.Push, results []message.Result) {
 	if !o.exist() || time.Now().UnixNano() < o.pausedUntil.Load() {
 		return
 	}
 	var wg sync.WaitGroup
 	var once sync.Once
 	for i := range pushes {
-		if r := &receipts[i]; r.Err != nil || !r.Stored {
+		if r := &results[i]; r.Err != nil || !r.Stored {
 			continue
 		}
 		m := message.Message{Payload: pushes[i].Payload}
 		args := &MessageSavePrivateArgs{
 			Key:    pushes[i].Key,
 			Msg:    m.AppendMsg(nil),
-			MsgId:  receipts[i].ID,
+			MsgId:  results[i].ID,
 			Expire: uint(pushes[i].Expire / time.Second),
 		}
 		wg.Go(func() {

@@ -98,9 +98,9 @@ func (c *call) scheduleThen(f func(ctx context.Context, r *reply) func(*Session)
 }
 
 // schedulePush schedules the push p. The function in the parameter "answer" builds the reply from
-// the push's receipt. That function should not be a closure, because a closure would cost an
+// the push's result. That function should not be a closure, because a closure would cost an
 // allocation for each push.
-func (c *call) schedulePush(p message.Push, answer func(dst []byte, receipts []message.Result, last bool) []byte) {
+func (c *call) schedulePush(p message.Push, answer func(dst []byte, results []message.Result, last bool) []byte) {
 	c.step.Kind, c.step.Push, c.step.Answer = Push, p, answer
 }
 

@@ -32,11 +32,11 @@ type storeKeys struct {
 func (k *storeKeys) Publish(ctx context.Context, pushes []message.Push) []message.Result {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	receipts := make([]message.Result, len(pushes))
+	results := make([]message.Result, len(pushes))
 	for i := range pushes {
-		receipts[i] = k.push(ctx, &pushes[i])
+		results[i] = k.push(ctx, &pushes[i])
 	}
-	return receipts
+	return results
 }
 
 func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Result {

@@ -135,12 +135,12 @@ func publish(c *call) {
 
 // appendPublishReply appends the reply to PUBLISH: the number of subscribers that the message was
 // sent to.
-func appendPublishReply(dst []byte, receipts []message.Result, _ bool) []byte {
+func appendPublishReply(dst []byte, results []message.Result, _ bool) []byte {
 	r := reply{dst: dst}
-	if err := receipts[0].Err; err != nil {
+	if err := results[0].Err; err != nil {
 		r.errorReply(err)
 	} else {
-		r.int(int64(receipts[0].Subscribers))
+		r.int(int64(results[0].Subscribers))
 	}
 	return r.dst
 }

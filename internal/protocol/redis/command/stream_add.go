@@ -176,11 +176,11 @@ func (c *call) addIfExists(p message.Push) {
 }
 
 // appendXADDReply appends the reply to XADD: the ID of the new message, or an error.
-func appendXADDReply(dst []byte, receipts []message.Result, _ bool) []byte {
+func appendXADDReply(dst []byte, results []message.Result, _ bool) []byte {
 	r := reply{dst: dst}
-	switch err := receipts[0].Err; {
+	switch err := results[0].Err; {
 	case err == nil:
-		r.id(receipts[0].ID)
+		r.id(results[0].ID)
 	case errors.Is(err, message.ErrIDAhead):
 		r.error(textIDAhead)
 	default:

@@ -195,10 +195,10 @@ func TestXADDReportsPushErrors(t *testing.T) {
 func TestXADDAllocatesOnlyKeyAndPayload(t *testing.T) {
 	c := newClient(t)
 	words, dst := args("XADD k * msg hello"), make([]byte, 0, 64)
-	receipts := []message.Result{{ID: 40}}
+	results := []message.Result{{ID: 40}}
 	allocs := testing.AllocsPerRun(100, func() {
 		c.server.Command(c.session, words, dst, &c.step)
-		dst = c.step.Answer(dst[:0], receipts, true)
+		dst = c.step.Answer(dst[:0], results, true)
 	})
 	if allocs > 2 {
 		t.Errorf("%v allocations, want 2", allocs)

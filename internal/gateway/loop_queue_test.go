@@ -8,14 +8,14 @@ import (
 	"gopush/internal/message"
 )
 
-func TestPublishersWaitWhileTheInboxIsFull(t *testing.T) {
+func TestPublishersWaitWhileTheInputQueueIsFull(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		var b inbox
+		var b inputQueue
 		b.init()
 		m := &message.Message{Payload: make([]byte, 1<<20)}
 		posted := 0
-		for b.bytes.Load() <= inboxBytes {
+		for b.bytes.Load() <= maxQueuedBytes {
 			b.awaitSpace()
 			b.putMessage(nil, 0, m)
 			posted++
@@ -39,7 +39,7 @@ func TestPublishersWaitWhileTheInboxIsFull(t *testing.T) {
 		if len(in) != 0 {
 			t.Error("publishers were admitted when the messages were taken, not when they were delivered")
 		}
-		b.release(inboxCost(m))
+		b.release(queuedBytes(m))
 		synctest.Wait()
 		if len(in) != cap(in) {
 			t.Errorf("%d publishers were admitted after space was freed, want all %d", len(in), cap(in))
@@ -48,17 +48,17 @@ func TestPublishersWaitWhileTheInboxIsFull(t *testing.T) {
 	})
 }
 
-// Items are taken exactly once and in order, also when the inbox reuses its slices.
-func TestInboxKeepsOrder(t *testing.T) {
+// Items are taken exactly once and in order, also when the input queue reuses its slices.
+func TestInputQueueKeepsOrder(t *testing.T) {
 	t.Parallel()
-	var b inbox
+	var b inputQueue
 	b.init()
 	var got []int
 	put, want := 0, 0
 	for round := range 50 {
 		for range round % 7 {
 			n := put
-			b.put(inboxItem{do: func(*loop) { got = append(got, n) }})
+			b.put(queueItem{do: func(*loop) { got = append(got, n) }})
 			put++
 		}
 		if n := b.waiting.Load(); n != int64(put-want) {
