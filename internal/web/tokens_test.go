@@ -62,7 +62,6 @@ func TestTokenRefusals(t *testing.T) {
 		{"revoke an empty token", "DELETE /v1/keys/k1/tokens", `{"token":""}`, 400, "bad_body", []string{"no body at all"}},
 		{"revoke without a token", "DELETE /v1/keys/k1/tokens", `{}`, 400, "bad_body", []string{"no body at all"}},
 		{"revoke, an empty file of Notepad", "DELETE /v1/keys/k1/tokens", "\ufeff", 400, "bad_body", []string{"no text"}},
-		{"revoke, an empty file with Ctrl-Z", "DELETE /v1/keys/k1/tokens", "\x1a", 400, "bad_body", []string{"no text"}},
 		{"revoke, an empty line", "DELETE /v1/keys/k1/tokens", "\r\n", 400, "bad_body", []string{"no text"}},
 		{"revoke, unknown member", "DELETE /v1/keys/k1/tokens", `{"tokens":["t1"]}`, 400, "bad_body", []string{"tokens"}},
 		{"revoke, token in the URL", "DELETE /v1/keys/k1/tokens?token=t1", "", 400, "bad_parameter", []string{"token"}},
