@@ -1,6 +1,8 @@
 package pebble_test
 
 import (
+	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -11,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -55,4 +58,82 @@ func TestReadPendingWaitsForDeliveryInProgress(t *testing.T) {
 		close(healed)
 		calls.Wait()
 	})
+}
+
+// Consumers that return after a long time read messages that are in no cache. Pushes must not wait
+// for these reads, which they would if the rules of groups ran within a commit.
+func TestColdReadOfAGroupDoesNotDelayPushes(t *testing.T) {
+	t.Parallel()
+	const messages, diskLatency = 200, time.Millisecond
+	claim := message.PendingClaim{Key: "k", Group: "pending", Consumer: "c", Count: -1}
+	for name, read := range map[string]func(context.Context, *pebble.Store) (int, error){
+		"ReadGroup": func(ctx context.Context, s *pebble.Store) (int, error) {
+			found, err := s.ReadGroup(ctx, message.GroupRead{Key: "k", Group: "new", Consumer: "c"})
+			return len(found), err
+		},
+		"ReadPending": func(ctx context.Context, s *pebble.Store) (int, error) {
+			found, err := s.ReadPending(ctx, "k", "pending", "c", 0, 0, 0)
+			return len(found), err
+		},
+		"AutoClaim": func(ctx context.Context, s *pebble.Store) (int, error) {
+			found, _, _, err := s.AutoClaim(ctx, claim, 0, messages)
+			return len(found), err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var isSlow atomic.Bool
+				cfg := pebble.Config{Dir: "data", FS: errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+					if isRead(op) && isSlow.Load() {
+						time.Sleep(diskLatency)
+					}
+					return nil
+				}))}
+				storeColdGroups(t, cfg, messages)
+				s, pusher := mustOpen(t, cfg), newRoundAppender("other", 1)
+				pusher.append(t, s)
+
+				isSlow.Store(true)
+				var longest time.Duration
+				var reading sync.WaitGroup
+				var isDone atomic.Bool
+				reading.Go(func() {
+					defer isDone.Store(true)
+					if n, err := read(t.Context(), s); n != messages || err != nil {
+						t.Errorf("the consumer got %d messages, %v, want %d", n, err, messages)
+					}
+				})
+				for !isDone.Load() {
+					began := time.Now()
+					pusher.append(t, s)
+					longest = max(longest, time.Since(began))
+					time.Sleep(diskLatency)
+				}
+				reading.Wait()
+				if longest > 0 || len(pusher.ids) < 10 {
+					t.Errorf("the longest of %d pushes has waited %v, want many pushes that do not wait", len(pusher.ids), longest)
+				}
+			})
+		})
+	}
+}
+
+// storeColdGroups creates a closed store whose key "k" has the given number of messages. The group
+// "new" has read none of them, and all are pending in the group "pending".
+func storeColdGroups(t *testing.T, cfg pebble.Config, messages int) {
+	t.Helper()
+	s, err := openQuiet(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, entries := t.Context(), make([]store.Entry, messages)
+	for i := range entries {
+		prev := int64(i) * message.IDStep
+		entries[i].Message = message.Message{Key: "k", ID: prev + message.IDStep, Prev: prev, Expires: message.Never, Payload: payload}
+	}
+	err = errors.Join(errors.Join(s.Append(ctx, entries)...), s.CreateGroup(ctx, "k", "new", 0, false), s.CreateGroup(ctx, "k", "pending", 0, false))
+	_, readErr := s.ReadGroup(ctx, message.GroupRead{Key: "k", Group: "pending", Consumer: "c"})
+	if err := errors.Join(err, readErr, s.Close()); err != nil {
+		t.Fatal(err)
+	}
 }
