@@ -63,7 +63,7 @@ func (g *Gateway) ReloadLists(ctx context.Context) iter.Seq[int] {
 		for _, l := range g.loops {
 			for _, number := range findConnsWithLists(ctx, l) {
 				sent := 0
-				err := g.visitSessions(ctx, []uint64{number}, func(s Session) { sent = reloadLists(s) })
+				err := g.VisitSessions(ctx, []uint64{number}, func(s Session) { sent = reloadLists(s) })
 				if err != nil || !yield(sent) {
 					return
 				}

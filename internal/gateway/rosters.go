@@ -332,7 +332,7 @@ func (g *Gateway) VisitUserOrMember(ctx context.Context, user string, f func(Ses
 	}
 	numbers := append(g.users.Numbers(user), g.members.Numbers(user)...)
 	slices.Sort(numbers)
-	return g.visitSessions(ctx, slices.Compact(numbers), func(s Session) {
+	return g.VisitSessions(ctx, slices.Compact(numbers), func(s Session) {
 		if s.User() == user || s.l.rosters.IsMemberAs(s.c, user) {
 			f(s)
 		}

@@ -98,15 +98,15 @@ func (s Session) CloseCode() CloseCode { return s.l.users.closeCodes[s.c.index] 
 // none after VisitUser has returned. If ctx ends, some connections are left out, and VisitUser
 // returns the error of ctx. Anonymous connections are never visited.
 func (g *Gateway) VisitUser(ctx context.Context, user string, f func(Session)) error {
-	return g.visitSessions(ctx, g.users.Numbers(user), func(s Session) {
+	return g.VisitSessions(ctx, g.users.Numbers(user), func(s Session) {
 		if s.User() == user {
 			f(s)
 		}
 	})
 }
 
-// visitSessions calls f for those of the given connections that are still open, as VisitUser does.
-func (g *Gateway) visitSessions(ctx context.Context, numbers []uint64, f func(Session)) error {
+// VisitSessions is like VisitUser, for the open connections with the given Session.Number.
+func (g *Gateway) VisitSessions(ctx context.Context, numbers []uint64, f func(Session)) error {
 	byLoop := map[*loop][]id{}
 	for _, number := range numbers {
 		loopIndex, id := parseNumber(number)
