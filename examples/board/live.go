@@ -36,17 +36,18 @@ func (l *live) token(user string) (string, error) {
 	return l.signals.SignToken(user, client.Claim("channels", []string{boardKey}), client.ValidFor(10*time.Minute))
 }
 
-// changed makes all open pages refresh. If preview is not empty, they show that HTML immediately,
-// and refresh when no more previews arrive.
-func (l *live) changed(preview string) {
+// changed makes all open pages refresh.
+func (l *live) changed() { l.signal(struct{}{}) }
+
+// showToEverybody makes all open pages show html immediately, and refresh when no more of it
+// arrives.
+func (l *live) showToEverybody(html string) { l.signal(html) }
+
+func (l *live) signal(payload any) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 
-	var signal any = struct{}{}
-	if preview != "" {
-		signal = preview
-	}
-	if _, err := l.signals.PushJSON(ctx, boardKey, signal, client.Replace("changed")); err != nil {
+	if _, err := l.signals.PushJSON(ctx, boardKey, payload, client.Replace("changed")); err != nil {
 		log.Print("A signal is lost, and the pages will correct themselves: ", err)
 	}
 }

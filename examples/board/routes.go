@@ -64,7 +64,7 @@ func newHandler(n *node, exportTime time.Duration) (http.Handler, error) {
 func (a *app) change(apply func(*http.Request)) http.Handler {
 	return signedIn(func(w http.ResponseWriter, r *http.Request) {
 		apply(r)
-		a.live.changed("")
+		a.live.changed()
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 	})
 }
@@ -133,14 +133,14 @@ func (a *app) runExport(id int) {
 			return
 		}
 		if !e.IsRunning() {
-			a.live.changed("")
+			a.live.changed()
 			a.live.notify(e.Author, notification{Title: "Your export is ready", URL: "/export.txt"})
 			return
 		}
 
 		var preview strings.Builder
 		a.render(&preview, "progress", e)
-		a.live.changed(preview.String())
+		a.live.showToEverybody(preview.String())
 	}
 }
 

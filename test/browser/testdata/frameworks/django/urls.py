@@ -60,7 +60,7 @@ def ok(request: HttpRequest) -> HttpResponse:
 
 def job(request: HttpRequest) -> HttpResponse:
     bell.notify_of_comment(42, SimpleNamespace(id=5, text="Hello"))
-    live.changed("page:#42", "half")
+    live.push("page:#42", "half")
     return HttpResponse("ok")
 
 

@@ -61,7 +61,7 @@ def private() -> Any:
 @app.get("/job")
 def job() -> str:
     notify_of_comment(42, SimpleNamespace(id=5, text="Hello"))
-    live.changed("page:#42", "half")
+    live.push("page:#42", "half")
     return "ok"
 
 

@@ -25,7 +25,7 @@ Route::post('/private', fn () => throw new Illuminate\Auth\AuthenticationExcepti
 Route::get('/job', function () {
     [$userId, $comment] = [42, (object) ['id' => 5, 'text' => 'Hello']];
     require 'guide/notify.php';
-    App\Live::changed('page:#42', 'half');
+    App\Live::push('page:#42', 'half');
 });
 
 require 'guide/token.php';

@@ -38,7 +38,7 @@ if ($path === '/like') {
 if ($path === '/job') {
     [$userId, $comment] = [42, (object) ['id' => 5, 'text' => 'Hello']];
     require 'guide/notify.php';
-    live_changed('page:#42', 'half');
+    live_push('page:#42', 'half');
 }
 if ($path !== '/') exit('ok');
 

@@ -46,7 +46,7 @@ class CommentsController < ApplicationController
 
   def job
     NotifyJob.new.perform(42, Struct.new(:id, :text).new(5, "Hello"))
-    Live.changed("page:#42", "half")
+    Live.push("page:#42", "half")
     render plain: "ok"
   end
 end
