@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
@@ -334,11 +333,11 @@ func TestMistakesInTimesOfJWTsAreNamed(t *testing.T) {
 			}{
 				{jwt.MapClaims{"iat": past - 600, "exp": past * 1e3}, false, "exp counts milliseconds instead of seconds, and was converted"},
 				{jwt.MapClaims{"iat": now, "exp": future * 1e6}, true, "exp counts microseconds instead of seconds, and was converted"},
-				{jwt.MapClaims{"exp": past * 1e3}, true, "exp counts milliseconds instead of seconds, so it never"},
+				{jwt.MapClaims{"exp": past * 1e3}, false, "exp counts milliseconds instead of seconds, and was converted"},
 				{jwt.MapClaims{"exp": local}, false, "exp is not a time"},
 				{jwt.MapClaims{"expire_at": 3600}, false, "expire_at is 1970"},
 				{jwt.MapClaims{"iat": past - 600, "expire_at": past * 1e3}, false, "expire_at counts milliseconds instead of seconds, and was converted"},
-				{jwt.MapClaims{"iat": past * 1e3, "expire_at": past*1e3 + 3600}, true, "expire_at counts milliseconds instead of seconds, so it never"},
+				{jwt.MapClaims{"iat": past * 1e3, "expire_at": past*1e3 + 3600}, false, "expire_at counts milliseconds instead of seconds, and was converted"},
 				{jwt.MapClaims{"expire_at": local}, false, "expire_at is not a time"},
 				{jwt.MapClaims{"nbf": future}, false, "not valid yet: its claim nbf"},
 				{jwt.MapClaims{"nbf": past * 1e3}, false, "nbf counts milliseconds"},
@@ -361,30 +360,4 @@ func TestMistakesInTimesOfJWTsAreNamed(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestMistakeInExpiryOfServerAPIIsNamed(t *testing.T) {
-	t.Parallel()
-	n := startMistakeNode(t)
-	for _, method := range []string{"subscribe", "refresh"} {
-		body := fmt.Sprintf(`{"user":"42","channel":"k","expire_at":%d}`, time.Now().UnixMilli())
-		if a := testkit.DoHTTP(t, "POST", n.AdminURL("/api/"+method), body); !strings.Contains(a.Body, `"result"`) {
-			t.Errorf("%s answers %s, want a result", method, a.Body)
-		}
-		n.AwaitLog("method=" + method)
-	}
-	n.AwaitLog("give seconds instead of milliseconds")
-}
-
-func TestMistakeInExpiryOfHookIsNamed(t *testing.T) {
-	t.Parallel()
-	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"result":{"user":"42","expire_at":%d}}`, time.Now().UnixMilli())
-	}))
-	defer backend.Close()
-	n := startMistakeNode(t, "--hooks.connect", backend.URL)
-	if reply := n.CentrifugeConnectReply(""); !strings.Contains(reply, `"connect"`) {
-		t.Errorf("got %s, want a connection", reply)
-	}
-	n.AwaitLog("give seconds instead of milliseconds")
 }

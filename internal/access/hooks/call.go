@@ -38,7 +38,7 @@ func newHTTPClient() *http.Client {
 // hook has the state of one kind of hook. It is kept by URL, so that a backend that hangs does not
 // delay another one, and a backend that works does not hide one that fails.
 type hook struct {
-	failureLog, expiryLog pace.Throttle
+	failureLog pace.Throttle
 
 	mu      sync.Mutex // guards the maps
 	queues  map[string]*queue
@@ -111,10 +111,7 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 	defer pending.Dec()
 	body, err := c.exchange(ctx, kind, from, &r)
 	if err == nil {
-		err = parseAnswer(body, func(r *result) error {
-			c.logWrongExpiry(kind, r)
-			return read(r)
-		})
+		err = parseAnswer(body, read)
 		if err != nil && !errors.Is(err, ErrRefused) {
 			err = &failure{kind, resultBadAnswer, "sent an invalid answer", err}
 		}
@@ -142,13 +139,6 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 func (c *Client) logFailure(f *failure) {
 	if c.hooks[f.kind].failureLog.Allow(time.Second) {
 		c.log.Warn("hook failed", "hook", f.kind.String(), "result", f.result, "err", cmp.Or(f.detail, error(f)))
-	}
-}
-
-// logWrongExpiry warns once a minute of an expire_at that cannot be meant as seconds. r may be nil.
-func (c *Client) logWrongExpiry(kind Kind, r *result) {
-	if r != nil && r.expires().Year() >= 9999 && c.hooks[kind].expiryLog.Allow(time.Minute) {
-		c.log.Warn("the expire_at of a hook never takes effect; give seconds instead of milliseconds, or 0 for never", "hook", kind.String())
 	}
 }
 

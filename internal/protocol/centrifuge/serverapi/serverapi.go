@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"gopush/internal/actions"
-	"gopush/internal/base/pace"
 	"gopush/internal/feature/presence"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
@@ -57,7 +56,6 @@ type API struct {
 	repeats  repeatFilter
 	controls peers.Command[controlRequest, outcome]
 	info     peers.Question[struct{}, NodeInfo]
-	mistakes pace.Causes // limits the warnings about expire_at
 }
 
 // commandTimeout limits the work for one command, whether or not its caller is still waiting.
