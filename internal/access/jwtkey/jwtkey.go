@@ -45,6 +45,8 @@ type Set struct {
 	Skipped []string // for each entry that cannot verify signatures, the reason
 	Risks   []string // for each risk of a key in Keys, a sentence with advice
 	Private bool     // the input contains a private key or a shared secret
+
+	isPublished bool // the input comes from a URL, where anybody may have read it
 }
 
 // add adds key to s if err is nil. Otherwise it records err as the reason why the entry with the

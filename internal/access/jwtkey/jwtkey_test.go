@@ -164,6 +164,21 @@ func TestParseSetSkipsUnusableKeys(t *testing.T) {
 	}
 }
 
+func TestParseSetSkipsAKeyWhosePrivatePartIsPublished(t *testing.T) {
+	t.Parallel()
+	safe, exposed := newECDSA(), newECDSA()
+	private := toPEM("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(exposed)))
+	for _, text := range []string{
+		`{"keys":[` + ecJWK(exposed, `,"d":"AAAA"`) + "," + ecJWK(safe, "") + "]}",
+		fmt.Sprintf(`{"a":%q,"b":%q}`, private, publicPEM(safe)),
+	} {
+		set, err := jwtkey.ParseSet([]byte(text))
+		wantKeys(t, "a published set", set, err, safe)
+		set, err = jwtkey.Parse([]byte(text))
+		wantKeys(t, "a file", set, err, exposed, safe)
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	ec := newECDSA()
 	for _, seed := range []string{publicPEM(ec), string(publicDER(ec)), ecJWK(ec, `,"kid":1`), `{"keys":{"0":{"kty":"RSA","n":"AA","e":"AA","x5c":[""]}}}`, "-----BEGIN", `""`} {
