@@ -221,16 +221,6 @@ func TestEveryUnreplacedReferenceIsReported(t *testing.T) {
 	}
 }
 
-func TestShortReferenceInASecretIsNamed(t *testing.T) {
-	t.Parallel()
-	for _, c := range []Config{{JWTSecret: "{env.KEY}"}, {APIKeys: []APIKey{{Name: "backend", Secret: "${KEY}"}}}} {
-		got := c.Validate().Error()
-		if !strings.Contains(got, "does not replace references") || strings.Contains(got, allowShortAdvice) {
-			t.Errorf("the mistakes are\n%s\nwant the reference as the cause, and no advice to allow it", got)
-		}
-	}
-}
-
 func TestFormsOfReferencesInSecrets(t *testing.T) {
 	t.Parallel()
 	for want, secrets := range map[bool][]string{

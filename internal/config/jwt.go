@@ -47,8 +47,6 @@ func (s jwtSection) hasKeys() bool {
 	return s.secrets[0].secret+s.secrets[1].secret != "" || s.publicKey+s.jwksURL != ""
 }
 
-func (s jwtSecret) isShort() bool { return s.secret != "" && len(s.secret) < jwtkey.MinSecretBytes }
-
 // HasJWT reports whether a secret, a public key or a key set for verifying JWTs is configured.
 func (c *Config) HasJWT() bool {
 	sections := c.jwtSections()
@@ -58,11 +56,6 @@ func (c *Config) HasJWT() bool {
 // checkJWT validates the JWT settings.
 func (c *Config) checkJWT(add func(name, text string)) {
 	for _, s := range c.jwtSections() {
-		for _, secret := range s.secrets {
-			if secret.isShort() && !c.AllowShortSecrets {
-				add(secret.name, shortSecretMessage)
-			}
-		}
 		if _, err := s.parsePublicKeys(); err != nil {
 			add(s.name+".public_key", err.Error())
 		}
@@ -78,11 +71,6 @@ func (c *Config) checkJWT(add func(name, text string)) {
 		}
 	}
 }
-
-const (
-	shortSecretMessage = "must be 16 bytes or more: every client could guess a shorter one; create it with openssl rand -hex 32" + allowShortAdvice
-	allowShortAdvice   = " (allow_short_secrets accepts a shorter one during a migration)"
-)
 
 // JWTSettings holds the settings of the section jwt or subscription_jwt, with the content of the
 // files that they name. Fields that are not configured are empty.
@@ -139,8 +127,8 @@ func (s *jwtSecret) readFile(allowsShort bool) (err error) {
 	if _, s.secret, err = readSecretFile(s.file); err != nil {
 		return fmt.Errorf("%s_file: %w", s.name, err)
 	}
-	if s.isShort() && !allowsShort {
-		return fmt.Errorf("%s_file: the secret %s", s.name, shortSecretMessage)
+	if w, isWeak := findWeakness(s.name, string(s.secret)); isWeak && !allowsShort {
+		return fmt.Errorf("%s_file: %s", s.name, w.refusal())
 	}
 	return nil
 }
@@ -190,14 +178,12 @@ func (c Config) AccessWarnings() (found Mistakes) {
 	for _, s := range c.jwtSections() {
 		s.warn(c.AllowShortSecrets, add)
 	}
-	for _, list := range c.apiKeyLists() {
-		if list.hasShortSecret() {
-			add(list.name, "an API key has a secret of fewer than 8 bytes, which can be guessed; "+replaceShortAdvice)
-		} else if slices.ContainsFunc(*list.keys, APIKey.looksSwapped) {
-			add(list.name, "an API key looks like SECRET:NAME, so its name has become the secret and can be guessed; write NAME:SECRET")
+	c.visitWeaknesses(func(name string, w weakness) {
+		// jwtSection.warn has checked the secrets for JWTs, whose files may have changed.
+		if !strings.HasSuffix(name, "hmac_secret") {
+			add(name, w.warning())
 		}
-	}
-	c.warnOfPublicSecrets(add)
+	})
 	for _, r := range c.Rules {
 		rights := []string{r.Subscribe, r.Publish, r.History}
 		switch {
@@ -223,17 +209,8 @@ func (s jwtSection) warn(allowsShort bool, add func(setting, text string)) {
 		if current := secret; current.readFile(allowsShort) == nil {
 			secret = current // The file may have changed since the configuration was loaded.
 		}
-		if strings.Contains(string(secret.secret), "-----BEGIN") {
-			add(secret.name, "it contains a key in PEM, so anybody who knows that key can sign tokens; put a public key into "+s.name+".public_key instead")
-		}
-		if isReference(string(secret.secret)) {
-			add(secret.name, publicSecretWarning(secret.name))
-		}
-		if prose.MatchString(string(secret.secret)) {
-			add(secret.name, proseWarning)
-		}
-		if secret.isShort() {
-			add(secret.name, "it has fewer than 16 bytes, so a client with one token can guess it and sign tokens for any user; "+replaceShortAdvice)
+		if w, isWeak := findWeakness(secret.name, string(secret.secret)); isWeak {
+			add(secret.name, w.warning())
 		}
 	}
 	if set, err := s.parsePublicKeys(); err == nil {
@@ -245,7 +222,5 @@ func (s jwtSection) warn(allowsShort bool, add func(setting, text string)) {
 		}
 	}
 }
-
-const replaceShortAdvice = "replace it with the output of openssl rand -hex 32, and remove allow_short_secrets"
 
 const setJWTKeyAdvice = "set jwt.hmac_secret, jwt.public_key or jwt.jwks_url"

@@ -41,7 +41,7 @@ func TestAccessWarnings(t *testing.T) {
 		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + writeFile(t, "key", "\ufeff"+wrapPEM("PUBLIC KEY", public))}, ""},
 		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + writeFile(t, "key", wrapPEM("PRIVATE KEY", private))}, "contains a private key"},
 		{[]string{"GOPUSH_JWT_PUBLIC_KEY=" + wrapPEM("PUBLIC KEY", public) + wrapPEM("PUBLIC KEY", public[4:])}, "ignores key 2"},
-		{[]string{"GOPUSH_JWT_HMAC_SECRET=" + wrapPEM("PUBLIC KEY", public)}, "put a public key into jwt.public_key"},
+		{[]string{"GOPUSH_JWT_HMAC_SECRET=" + wrapPEM("PUBLIC KEY", public), "GOPUSH_ALLOW_SHORT_SECRETS=true"}, "put a public key into jwt.public_key"},
 	} {
 		c, err := config.Load(nil, tt.environ)
 		found := c.Warnings()

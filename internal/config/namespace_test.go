@@ -154,13 +154,11 @@ func TestSettingsThatContradictPersonalAreRefused(t *testing.T) {
 func TestDoubtfulNamespacesCauseWarnings(t *testing.T) {
 	t.Parallel()
 	for list, want := range map[string]string{
-		`{"prefix":"a","key_events":true}`:                                        "while events are off",
-		`{"prefix":"a","publish":"users"}`:                                        "no client can be a user",
-		`{"prefix":"a","subscribe":"token"}`:                                      "no token is valid",
-		`{"prefix":"chat:*"}`:                                                     "leave the * out",
-		`{"prefix":"a","recovery":"cache","expire":"0s"}`:                         "only pushes with their own expire are stored",
-		`{"prefix":"a","join_leave":"all"}`:                                       "no effect without presence",
-		`{"prefix":"","history":"everybody"},{"prefix":"a","subscribe":"nobody"}`: "clients that may not subscribe can read its messages",
+		`{"prefix":"a","key_events":true}`:                "while events are off",
+		`{"prefix":"a","publish":"users"}`:                "no client can be a user",
+		`{"prefix":"a","subscribe":"token"}`:              "no token is valid",
+		`{"prefix":"a","recovery":"cache","expire":"0s"}`: "only pushes with their own expire are stored",
+		`{"prefix":"a","join_leave":"all"}`:               "no effect without presence",
 	} {
 		c, err := config.Load([]string{"--namespace", list}, nil)
 		if got := c.Warnings(); err != nil || len(got) != 1 || !strings.Contains(got[0].Text, want) {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"time"
@@ -26,6 +25,9 @@ func (c *Config) checkNamespaces(add func(name, text string)) {
 		if err := message.CheckKey(prefix, int(c.MaxKeyBytes)); err != nil && prefix != "" {
 			add(label, "no key begins with this prefix: "+err.Error())
 		}
+		if problem := diagnosePrefix(prefix); problem != "" {
+			add(label, "the namespace would protect nothing: "+problem)
+		}
 		if _, err := regexp.Compile(valueOrZero(n.KeyPattern)); err != nil {
 			add(label+": key_pattern", err.Error())
 		}
@@ -45,8 +47,7 @@ func (c *Config) checkNamespaces(add func(name, text string)) {
 	c.checkPersonalNamespaces(add)
 }
 
-// namespaceWarnings warns about settings that have no effect, or that leave messages readable
-// although a namespace restricts subscriptions.
+// namespaceWarnings warns about settings that have no effect.
 func (c *Config) namespaceWarnings() (found Mistakes) {
 	table := c.NamespaceTable()
 	for _, n := range c.Namespaces {
@@ -77,10 +78,6 @@ func (c *Config) namespaceWarnings() (found Mistakes) {
 		if problem := c.describeEmptyClass(&n); problem != "" {
 			add(problem)
 		}
-		if n.Subscribe != nil && n.History == nil && isWider(p.History.Class, p.Subscribe.Class) {
-			add(fmt.Sprintf("it inherits history = %q from %s, so clients that may not subscribe can read its messages; set history here, too",
-				p.History.Class, namespaceLabel(p.History.Prefix)))
-		}
 	}
 	return found
 }
@@ -97,9 +94,4 @@ func (c *Config) describeEmptyClass(n *Namespace) string {
 		return "it needs a token, but no token is valid with auth = none and without a key for JWTs; " + setJWTKeyAdvice + ", or auth = token"
 	}
 	return ""
-}
-
-// isWider reports whether class a admits some clients that class b refuses.
-func isWider(a, b namespace.Class) bool {
-	return a != b && b != namespace.Everybody && (a == namespace.Everybody || a == namespace.Users)
 }

@@ -220,21 +220,14 @@ func (c *Config) describeBadPrefix(prefix string) string {
 // overlaps reports whether a key can begin with both prefixes.
 func overlaps(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
-// minPusherSecret is the length of the shortest secret that causes no warning. Shorter secrets are
-// accepted, because existing apps have them.
-const minPusherSecret = 12
-
-// pusherWarnings warns about weak or mistyped secrets, and about settings that have no effect.
+// pusherWarnings warns about mistyped secrets, and about settings that have no effect.
 func (c *Config) pusherWarnings() (found Mistakes) {
 	for _, a := range c.Pusher {
 		add := func(field, text string) {
 			found = append(found, Mistake{Setting: a.label() + ": " + field, Text: text})
 		}
-		secret := string(valueOrZero(a.Secret))
-		if problem := diagnoseSecret(secret); problem != "" {
+		if problem := diagnoseSecret(string(valueOrZero(a.Secret))); problem != "" {
 			add("secret", problem+", unless it belongs to the secret")
-		} else if len(secret) < minPusherSecret {
-			add("secret", "it is so short that a client can find it from one signature; create a secret with: openssl rand -hex 20")
 		}
 		if err := charset.CheckSecret(a.KeyPrefix()); err != nil {
 			add("prefix", err.Error())

@@ -35,7 +35,7 @@ func TestVariablesOfPlatformsNeedAReference(t *testing.T) {
 	if c, err := loadOnPlatform(); err != nil || !reflect.DeepEqual(c, without) {
 		t.Errorf("PORT and DATABASE_URL alone change the settings: %v", err)
 	}
-	c, err := loadOnPlatform("GOPUSH_STORE=postgres", "GOPUSH_POSTGRES_URL="+databaseURL, "GOPUSH_POSTGRES_PASSWORD=$PORT")
+	c, err := loadOnPlatform("GOPUSH_STORE=postgres", "GOPUSH_POSTGRES_URL="+databaseURL, "GOPUSH_POSTGRES_PASSWORD=$PORT", "GOPUSH_ALLOW_SHORT_SECRETS=true")
 	if c.PostgresURL != databaseURL || c.PostgresPassword != "$PORT" {
 		t.Errorf("a $ in a password was replaced: %v", err)
 	}

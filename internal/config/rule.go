@@ -84,6 +84,9 @@ func (c *Config) checkRules(add func(name, text string)) {
 			add("rules", "the prefix "+strconv.Quote(r.Prefix)+" is given twice")
 		}
 		seen[r.Prefix] = true
+		if problem := diagnosePrefix(r.Prefix); problem != "" {
+			add("rules", "the rule for "+strconv.Quote(r.Prefix)+" would protect nothing: "+problem)
+		}
 	}
 	if prefix := c.PersonalKeyPrefix; prefix != "" && !strings.HasSuffix(prefix, "#") {
 		add("personal_key_prefix", "must end with #, as in # or inbox:#")

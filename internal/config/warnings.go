@@ -13,16 +13,13 @@ import (
 	"gopush/internal/base/charset"
 )
 
-// minProxyPrefixBits is the shortest prefix length in trusted_proxies that causes no warning.
-const minProxyPrefixBits = 8
-
 // recommendedMinFreeBytes is the smallest min_free_bytes that causes no warning.
 const recommendedMinFreeBytes Bytes = 64 << 20
 
 // Warnings returns the settings whose values are valid but probably unintended.
 func (c Config) Warnings() (found Mistakes) {
 	for _, network := range c.TrustedProxies {
-		if network.Bits() < minProxyPrefixBits {
+		if isWideNetwork(network) {
 			found = append(found, Mistake{Setting: "trusted_proxies", Value: network.String(), Text: wideNetworkWarning(network)})
 		}
 	}
@@ -131,31 +128,29 @@ func hostPortWarnings(name string, list []string) (found Mistakes) {
 	return found
 }
 
-// prefixWarnings warns about rules and policies whose prefix probably matches no key, so that
-// they would have no effect.
+// prefixWarnings warns about policies for slow consumers whose prefix probably matches no key.
 func (c Config) prefixWarnings() (found Mistakes) {
-	add := func(setting, prefix string) {
-		problem := ""
-		if strings.HasSuffix(prefix, "*") {
-			problem = "it is for keys that begin so, with a *; leave the * out to mean all keys that begin with what is before it"
-		} else if err := charset.CheckSecret(prefix); err != nil {
-			problem = "the prefix of keys: " + err.Error()
-		}
-		if problem != "" {
-			found = append(found, Mistake{Setting: setting, Value: strconv.Quote(prefix), Text: problem})
-		}
-	}
-	for _, r := range c.Rules {
-		add("rules", r.Prefix)
-	}
 	for _, s := range c.SlowConsumers {
-		add("slow_consumers", s.Prefix)
-	}
-	for _, n := range c.Namespaces {
-		add(namespaceSetting, valueOrZero(n.Prefix))
+		if problem := diagnosePrefix(s.Prefix); problem != "" {
+			found = append(found, Mistake{Setting: "slow_consumers", Value: strconv.Quote(s.Prefix), Text: problem})
+		}
 	}
 	return found
 }
+
+// diagnosePrefix returns why prefix would not match the keys that it is meant for, or "".
+func diagnosePrefix(prefix string) string {
+	if strings.HasSuffix(prefix, "*") {
+		return "it is for keys that begin so, with a *; leave the * out to mean all keys that begin with what is before it"
+	}
+	if err := charset.CheckSecret(prefix); err != nil {
+		return "the prefix of keys: " + err.Error()
+	}
+	return ""
+}
+
+// isWideNetwork reports whether network is too large to hold only proxies.
+func isWideNetwork(network netip.Prefix) bool { return network.Bits() < 8 }
 
 func wideNetworkWarning(network netip.Prefix) string {
 	senders := "much of the internet"

@@ -21,7 +21,7 @@ func TestStatusNamesPendingSettingsAndPublicSecrets(t *testing.T) {
 	for _, step := range [][2]string{
 		{"max_patterns = 7", "restart_needed note"},
 		{"max_patterns = 7\nconsole = 'off'", "settings: console, max_patterns. Until then, it allows access"},
-		{"hooks.secret = '{env.HOOK_SECRET}'", "the secret is public"},
+		{"allow_short_secrets = true\nhooks.secret = '{env.HOOK_SECRET}'", "the secret is public"},
 	} {
 		reload(step[0])
 		testkit.Eventually(t, "the status has "+step[1], func() bool { return strings.Contains(fmt.Sprint(n.Status().Problems), step[1]) })
