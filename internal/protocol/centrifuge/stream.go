@@ -78,6 +78,9 @@ func (p *Protocol) Stream(ln *gateway.Listener) func(http.ResponseWriter, *http.
 			}
 		}
 
+		if len(first) > 0 {
+			first = c.format.terminate(first)
+		}
 		rand.Read(c.stream().secret[:])
 		err = ln.Open(w, r, p, c, gateway.StreamHead(w.Header().Clone(), contentType), first)
 		if refusal := (*gateway.Refusal)(nil); errors.As(err, &refusal) {
