@@ -36,10 +36,13 @@ type revocations struct {
 	follower *itemlog.Follower
 	reads    readState
 	limit    int // maxRevocations, except in tests
+	// storeCreated is store.Created as of the last write-back; owned by restoreAfterLoss.
+	storeCreated int64
 
 	mu     sync.RWMutex
 	byUser *table       // the latest revocation of each user
 	found  []revocation // those that sync has added since the last call of takeFound
+	recent []string     // the users of the newest revocations, oldest first; see maxRecent
 	// refusing is the number of users whose tokens are refused beyond the Unix second countedAt.
 	refusing  int
 	countedAt int64
@@ -48,8 +51,9 @@ type revocations struct {
 func newRevocations(cfg *Config) *revocations {
 	return &revocations{
 		cfg: cfg, limit: maxRevocations, byUser: newTable(), countedAt: cfg.Now().Unix(),
-		follower: itemlog.Follow(syncOverlap, cfg.Now),
-		failures: failures{log: cfg.Log, failed: "revocations of users cannot be read from the store", recovered: "revocations of users are read again"},
+		storeCreated: store.Created(cfg.Store),
+		follower:     itemlog.Follow(syncOverlap, cfg.Now),
+		failures:     failures{log: cfg.Log, failed: "revocations of users cannot be read from the store", recovered: "revocations of users are read again"},
 	}
 }
 
@@ -89,6 +93,7 @@ func (rs *revocations) add(r revocation) bool {
 	}
 	r.inherit(&known)
 	rs.byUser.set(r.User, r.terms)
+	rs.remember(r.User)
 	rs.refusing += rs.countOf(&r.terms) - rs.countOf(&known)
 	if rs.cfg.Removals != nil {
 		rs.cfg.Removals.Add(grant.Removal{User: r.User})
@@ -138,6 +143,10 @@ func (rs *revocations) forgetExpired(now int64) int {
 	rs.byUser.deleteFunc(func(t terms) bool {
 		rs.refusing += rs.countOf(&t)
 		return t.end() <= now
+	})
+	rs.recent = slices.DeleteFunc(rs.recent, func(user string) bool {
+		_, isKept := rs.byUser.get(user)
+		return !isKept
 	})
 	return rs.byUser.length
 }

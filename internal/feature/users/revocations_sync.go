@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +41,7 @@ const (
 // readState decides how far back the next read reaches.
 type readState struct {
 	needsLong atomic.Bool
+	needsAll  atomic.Bool // a node has written old revocations back
 	isLoaded  atomic.Bool // the first read has succeeded
 
 	// readNewest owns these fields.
@@ -105,6 +107,9 @@ func (rs *revocations) readNewest(ctx context.Context, from, next time.Time) (er
 		// The reminder may concern a page that was read before the revocation was stored.
 		state.needsLong.Store(true)
 	}
+	if result.reminder != state.last.reminder && strings.HasPrefix(result.reminder, restoredPrefix) {
+		state.needsAll.Store(true)
+	}
 	state.last, state.longFrom = result, next
 	state.isLoaded.Store(true)
 	return nil
@@ -112,11 +117,15 @@ func (rs *revocations) readNewest(ctx context.Context, from, next time.Time) (er
 
 // remindNodes makes the next read of every node a long one.
 func (rs *revocations) remindNodes(ctx context.Context) error {
-	reminder := store.Item{Set: revokedSet, Name: reminderName, Value: []byte(rand.Text()), Expires: rs.cfg.Now().Add(2 * syncOverlap)}
-	if err := rs.items().PutItems(store.WithReserve(ctx), []store.Item{reminder}); err != nil {
+	if err := rs.items().PutItems(store.WithReserve(ctx), []store.Item{rs.newReminder("")}); err != nil {
 		return fmt.Errorf("tell the unreachable nodes of the revocation: %w", err)
 	}
 	return nil
+}
+
+// newReminder returns a reminder whose value is unique, and begins with prefix.
+func (rs *revocations) newReminder(prefix string) store.Item {
+	return store.Item{Set: revokedSet, Name: reminderName, Value: []byte(prefix + rand.Text()), Expires: rs.cfg.Now().Add(2 * syncOverlap)}
 }
 
 // syncAll forgets the revocations that have ended, and reads the recent ones again. It reads all
