@@ -97,7 +97,7 @@ func BenchmarkRoundTrips(b *testing.B) {
 
 // startDistantNodes starts the servers of a setup, fills the keys, and returns the first node.
 func startDistantNodes(b *testing.B, binary, setup string, delay time.Duration) Target {
-	master := server.StartRedis(b)
+	master := server.StartRedis(b, "--rename-command", "CONFIG", "") // as in redisServer
 	proxy, err := startDelayProxy(master.Addr, delay)
 	if err != nil {
 		b.Fatal(err)

@@ -137,6 +137,7 @@ type Config struct {
 	// Store.
 	Data            string   `group:"store" default:"./gopush-data" help:"Directory of the embedded store. It is created if it does not exist. With Redis, a single node keeps its last checkpoint here."`
 	Store           string   `group:"store" default:"pebble" oneof:"pebble,memory,redis,postgres" help:"Where messages are stored: pebble (on disk, survives a crash), memory (lost at exit), or redis or postgres (shared by the nodes of a cluster)."`
+	AdoptStore      string   `group:"store" placeholder:"ID" help:"ID of a Redis or PostgreSQL store that this node may use although the store knows none of its API keys and signing keys. A node that refuses such a store prints the ID. The setting is needed for only one start."`
 	CacheBytes      Bytes    `group:"store" default:"16MiB" min:"1" max:"1TiB" help:"Size of the embedded store's read cache. The store uses up to 16 MiB more for writes."`
 	MinFreeBytes    Bytes    `group:"store" default:"256MiB" min:"0" max:"1PiB" help:"The embedded store refuses new messages when less than this much disk space is free. 0 disables the check."`
 	RecordsKeep     Duration `group:"store" default:"7d" min:"0s" max:"3650d" help:"How long the node keeps records of closed connections, which gopush why uses. 0 disables the records."`
@@ -160,7 +161,8 @@ type Config struct {
 	SentinelUsername    string   `group:"redis" name:"redis.sentinel-username" placeholder:"NAME" help:"User name for the Sentinels. If empty, the default user is used."`
 	SentinelPassword    Secret   `group:"redis" name:"redis.sentinel-password" placeholder:"PASSWORD" help:"Password for the Sentinels. If this setting and redis.username are both empty, redis.password is used."`
 	SentinelPassFile    string   `group:"redis" name:"redis.sentinel-password-file" placeholder:"FILE" help:"File that contains the value of redis.sentinel_password."`
-	RedisWaitReplicas   int      `group:"redis" name:"redis.wait-replicas" default:"0" min:"0" max:"16" help:"Number of Redis replicas that must have a message before its push is acknowledged (WAIT). With 0, the node does not wait for replicas."`
+	RedisWaitReplicas   int      `group:"redis" name:"redis.wait-replicas" default:"-1" min:"-1" max:"16" help:"Number of Redis replicas that must have a message before its push is acknowledged (WAIT). With 0, the node does not wait, and a failover can lose messages. -1 means not set: the node then refuses to start with Sentinel, or with a Redis Cluster that has replicas."`
+	RedisAllowLoss      bool     `group:"redis" name:"redis.allow-loss" help:"Start even if Redis has settings with which it can lose acknowledged messages and revocations, such as appendonly no."`
 	RedisPrefix         string   `group:"redis" name:"redis.prefix" default:"gopush:" help:"Prefix of all Redis keys that gopush uses, so that other programs can share the same Redis. The prefix must be the same on all nodes."`
 
 	// PostgreSQL, as the store or as the source of the outbox: docs/operate/postgres.md.

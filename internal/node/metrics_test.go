@@ -44,7 +44,7 @@ func TestMetricsReferenceIsUpToDate(t *testing.T) {
 // The nodes are not running.
 func openNodesOfAllKinds(t *testing.T) []*Node {
 	t.Helper()
-	member := openNode(t, "--data="+t.TempDir(), "--auth=token", "--legacy-rpc=on", "--node=n1", "--store=redis", "--redis.address="+server.StartRedis(t).Addr,
+	member := openNode(t, "--data="+t.TempDir(), "--auth=token", "--legacy-rpc=on", "--node=n1", "--store=redis", "--redis.allow-loss", "--redis.address="+server.StartRedis(t).Addr,
 		"--cluster.registry=static:n1=127.0.0.1:6970", "--cluster.secret=0123456789abcdef")
 	certFile, keyFile, _ := testkit.SelfSigned(t, t.TempDir())
 	c, err := certs.Load("public", config.Address{TLSCert: certFile, TLSKey: keyFile}, "")

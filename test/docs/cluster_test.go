@@ -96,7 +96,7 @@ func newNetwork(t *testing.T) network {
 // startRedis starts Redis at 10.0.0.9. The shell expands the password.
 func (m network) startRedis(password string) {
 	m.t.Helper()
-	testkit.StartProcess(m.t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --save '' --requirepass "`+password+`"`))
+	testkit.StartProcess(m.t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --appendonly yes --appendfsync always --requirepass "`+password+`"`))
 }
 
 // machineScript sets up the machine with the number $1 in new namespaces, connects it to the

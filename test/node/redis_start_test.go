@@ -117,7 +117,8 @@ func TestStartWaitsForRedis(t *testing.T) {
 		master := server.StartRedis(t)
 		sentinel := server.StartSentinels(t, master, 1, 0)[0]
 		master.Kill()
-		n := testkit.StartWithoutRedis(t, []string{sentinel.Addr, "connection refused"}, "--redis.address", sentinel.Addr, "--redis.sentinel-master", server.SentinelMaster)
+		n := testkit.StartWithoutRedis(t, []string{sentinel.Addr, "connection refused"}, "--redis.address", sentinel.Addr, "--redis.sentinel-master", server.SentinelMaster,
+			"--redis.wait-replicas", "0")
 		if err := master.Restart(); err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +168,7 @@ func TestStartFailsOnPermanentError(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			_, output, code := testkit.RunCommand(t, "", append([]string{"serve", "--store", "redis", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0"}, test.flags...)...)
+			_, output, code := testkit.RunCommand(t, "", append([]string{"serve", "--store", "redis", "--redis.allow-loss", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0"}, test.flags...)...)
 			if code != test.code || !strings.Contains(output, test.want) {
 				t.Errorf("gopush serve ended with %d and printed %q, want %d and %q", code, output, test.code, test.want)
 			}

@@ -36,7 +36,7 @@ func TestRedisWithClientCertificates(t *testing.T) {
 		"user default off", "user finder on >sentinel-password allchannels "+sentinelRights), "\n")))
 	server.StartRedis(t, sentinel, "--sentinel")
 
-	n := testkit.StartNode(t, "--store", "redis", "--redis.address", "127.0.0.1:"+sentinelPort, "--redis.sentinel-master", "main",
+	n := testkit.StartNode(t, "--store", "redis", "--redis.address", "127.0.0.1:"+sentinelPort, "--redis.sentinel-master", "main", "--redis.wait-replicas", "0",
 		"--redis.tls", "--redis.tls-ca", ca.File, "--redis.tls-cert", clientCert, "--redis.tls-key", clientKey,
 		"--redis.username", "gopush", "--redis.password", "CHANGE-THIS-PASSWORD",
 		"--redis.sentinel-username", "finder", "--redis.sentinel-password", "sentinel-password")

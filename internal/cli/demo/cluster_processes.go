@@ -79,7 +79,8 @@ func (p *clusterProcesses) startStore(ctx context.Context, addr, dir string) err
 	}
 	host, port, _ := net.SplitHostPort(addr)
 	p.storeAddr, p.storeExited = addr, make(chan struct{})
-	p.store = exec.Command(program, "--bind", host, "--port", port, "--dir", dir, "--save", "", "--appendonly", "yes", "--logfile", filepath.Join(dir, "redis.log"))
+	p.store = exec.Command(program, "--bind", host, "--port", port, "--dir", dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always",
+		"--logfile", filepath.Join(dir, "redis.log"))
 	killWithParent(p.store)
 	if err := p.store.Start(); err != nil {
 		return fmt.Errorf("start redis-server: %w", err)

@@ -73,13 +73,19 @@ func (o *Opener) tryOpen(ctx context.Context) error {
 		o.Store = s
 	}
 	// A node that cannot write to the store cannot own keys.
-	if s, isShared := o.Store.(store.Shared); isShared {
-		if err := s.CheckWrites(ctx); err != nil {
+	shared, isShared := o.Store.(store.Shared)
+	if isShared {
+		if err := shared.CheckWrites(ctx); err != nil {
 			return err
 		}
 	}
 	if err := checkNoUnfinishedCopy(ctx, o.Store); err != nil {
 		return err
+	}
+	if isShared {
+		if err := o.Driver.Server.node.Admit(ctx, shared); err != nil {
+			return err
+		}
 	}
 	return o.Prepare(ctx, o.Store)
 }

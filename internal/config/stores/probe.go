@@ -2,7 +2,9 @@ package stores
 
 import (
 	"context"
+	"fmt"
 
+	"gopush/internal/access/fingerprints"
 	"gopush/internal/config"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
@@ -16,7 +18,23 @@ func Probe(ctx context.Context, cfg *config.Config) ([]store.Finding, error) {
 	if server == nil {
 		return nil, nil
 	}
-	return server.probe(ctx)
+	findings, err := server.probe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	identity, items, err := server.peekItems(ctx, fingerprints.Set)
+	if err != nil {
+		return nil, fmt.Errorf("read the fingerprints of secrets: %w", err)
+	}
+	return findings, server.node.Check(identity, items)
+}
+
+func peekRedis(ctx context.Context, cfg *config.Config, set string) (identity string, items []store.Item, err error) {
+	items, err = withRedisConfig(cfg, Env{}, func(rc redis.Config) (items []store.Item, err error) {
+		identity, items, err = redis.PeekItems(ctx, rc, set)
+		return items, err
+	})
+	return identity, items, err
 }
 
 func probeRedis(ctx context.Context, cfg *config.Config) ([]store.Finding, error) {

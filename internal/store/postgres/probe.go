@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"github.com/jackc/pgx/v5"
+
 	"gopush/internal/store"
 	"gopush/internal/store/pg"
 )
@@ -44,6 +46,29 @@ func Probe(ctx context.Context, cfg Config) ([]store.Finding, error) {
 		return nil, err
 	}
 	return append(findings, crowded...), nil
+}
+
+// PeekItems returns the store's identity and the items of a set, without creating or migrating the
+// tables. The items have only their names and values, and may have expired. If there are none, the
+// identity is empty. Call Probe first.
+func PeekItems(ctx context.Context, cfg Config, set string) (identity string, items []store.Item, _ error) {
+	cfg.DB.MaxConnections = 1
+	db, err := pg.Open(cfg.DB)
+	if err != nil {
+		return "", nil, err
+	}
+	defer db.Close()
+	var exists bool
+	if err := db.Read(ctx, pg.Into(&exists), "SELECT to_regclass('gopush.items') IS NOT NULL"); err != nil || !exists {
+		return "", nil, err
+	}
+	err = db.Read(ctx, func(row pgx.Rows) error {
+		var name, value []byte
+		err := row.Scan(&identity, &name, &value)
+		items = append(items, store.Item{Set: set, Name: string(name), Value: value})
+		return err
+	}, "SELECT identity::text, head || tail, value FROM gopush.meta, gopush.items WHERE set_name = $1", []byte(set))
+	return identity, items, err
 }
 
 // findRestrictions tries the functions that wal_state_v1 calls. It needs no schema.

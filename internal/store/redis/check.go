@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"strconv"
 	"strings"
 
@@ -14,10 +13,10 @@ import (
 )
 
 // incompatibleError makes an error match store.ErrIncompatible without changing its text. Open
-// returns it if Redis is too old, is not a cluster although one is configured, or has data of
-// another program or a newer gopush under the prefix. Other errors can go away: Redis may be
-// unreachable, starting, full or electing a master, and an administrator can correct users and
-// certificates.
+// returns it if Redis is too old, is not a cluster although one is configured, has unsafe settings,
+// or has data of another program or a newer gopush under the prefix. Other errors can go away:
+// Redis may be unreachable, starting, full or electing a master, and an administrator can correct
+// users and certificates.
 type incompatibleError struct{ error }
 
 func (e incompatibleError) Unwrap() error { return e.error }
@@ -104,8 +103,7 @@ func isClusterDisabled(cfg *Config, text string) bool {
 	return len(cfg.Addresses) > 1 && strings.Contains(text, "cluster support disabled")
 }
 
-// checkServer verifies that this Redis can be used, and warns about settings that can lose
-// messages.
+// checkServer verifies that this Redis can be used.
 func (m *monitor) checkServer(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*probeTimeout)
 	defer cancel()
@@ -113,6 +111,10 @@ func (m *monitor) checkServer(ctx context.Context) error {
 		return err
 	}
 	m.topology.refreshMasters(ctx)
+	settings := m.readSettings(ctx)
+	if err := m.checkSettings(ctx, settings); err != nil {
+		return err
+	}
 	// If Redis refuses to run the check, the store may still be readable, so continue. CheckWrites
 	// checks the commands again later.
 	if err := m.checkCommands(ctx); err != nil && !isReply(err) {
@@ -125,10 +127,8 @@ func (m *monitor) checkServer(ctx context.Context) error {
 		m.cfg.Log.Warn("redis restricts gopush", "problem", f.Problem, "advice", f.Advice)
 	}
 	m.wastesMemory = m.isCopyRefused(ctx) && !m.hasSmallStreamNodes(ctx)
-	for addr, node := range m.pool.Nodes() {
-		if risk := checkPersistence(ctx, node); risk != nil {
-			m.cfg.Log.Log(ctx, risk.level, "redis "+risk.problem+": "+risk.advice, "address", addr)
-		}
+	if settings.isHidden {
+		m.cfg.Log.Info("redis does not show its settings: make sure that it has its log on disk, or a crash loses acknowledged messages")
 	}
 	return nil
 }
@@ -170,32 +170,4 @@ func (m *monitor) loadFormat(ctx context.Context) error {
 		return rueidis.Nil
 	}
 	return m.data.applyFormat(reply, m.topology.loadMasters().joinStates("unknown!"))
-}
-
-// A persistenceRisk is a way in which the settings of a server can lose acknowledged messages.
-type persistenceRisk struct {
-	level   slog.Level
-	problem string // continues a sentence that begins with "Redis"
-	advice  string
-}
-
-func (r *persistenceRisk) finding() store.Finding {
-	return store.Finding{Problem: "Redis " + r.problem + ".", Advice: strings.ToUpper(r.advice[:1]) + r.advice[1:] + "."}
-}
-
-// checkPersistence returns nil if the server is known to keep all acknowledged messages on disk.
-func checkPersistence(ctx context.Context, node rueidis.Client) *persistenceRisk {
-	get := node.B().ConfigGet().Parameter("appendonly", "appendfsync", "no-appendfsync-on-rewrite").Build()
-	settings, _ := node.Do(ctx, get).AsStrMap() // Hosts refuse the command, or omit these settings.
-	switch {
-	case settings["appendonly"] == "":
-		return &persistenceRisk{slog.LevelInfo, "does not show its settings", "make sure that it has its log on disk, or a crash loses acknowledged messages"}
-	case settings["appendonly"] != "yes":
-		return &persistenceRisk{slog.LevelWarn, "loses acknowledged messages when it stops", "set its appendonly to yes"}
-	case settings["appendfsync"] != "always":
-		return &persistenceRisk{slog.LevelInfo, "may lose acknowledged messages of the last second at a power failure", "set its appendfsync to always"}
-	case settings["no-appendfsync-on-rewrite"] == "yes":
-		return &persistenceRisk{slog.LevelWarn, "may lose acknowledged messages at a power failure while it rewrites its file", "set its no-appendfsync-on-rewrite to no"}
-	}
-	return nil
 }

@@ -29,8 +29,9 @@ type monitor struct {
 	guard    *guard
 
 	formatPoll   poll
-	wastesMemory bool                     // see WastesMemory; set by Open
-	refusals     atomic.Pointer[refusals] // the result of the last trial of commands, or nil
+	wastesMemory bool                           // see WastesMemory; set by Open
+	refusals     atomic.Pointer[refusals]       // the result of the last trial of commands, or nil
+	settings     atomic.Pointer[settingsReport] // the last result of refreshSettings, or nil
 }
 
 // watchHealth checks the health of Redis periodically until ctx ends.

@@ -1,10 +1,8 @@
 package redis_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
@@ -113,33 +111,6 @@ func TestOpenExplainsFailure(t *testing.T) {
 		})
 	}
 	mustOpen(t, redis.Config{Addresses: []string{srv.Addr}, Password: "secret"})
-}
-
-// TestOpenWarnsAboutUnsafeSettings checks that Open logs the Redis settings that can lose
-// acknowledged messages.
-func TestOpenWarnsAboutUnsafeSettings(t *testing.T) {
-	t.Parallel()
-	for _, test := range []struct {
-		name string
-		args []string
-		want string
-	}{
-		{"evicts", []string{"--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru"}, "may evict stored messages"},
-		{"no append-only file", nil, "loses acknowledged messages when it stops"},
-		{"fsync every second", []string{"--appendonly", "yes"}, "may lose acknowledged messages of the last second"},
-		{"rewrites without syncing", []string{"--appendonly", "yes", "--appendfsync", "always", "--no-appendfsync-on-rewrite", "yes"}, "set its no-appendfsync-on-rewrite to no"},
-		{"good", []string{"--appendonly", "yes", "--appendfsync", "always", "--maxmemory", "100mb", "--maxmemory-policy", "noeviction"}, ""},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			var log bytes.Buffer
-			srv := server.StartRedis(t, test.args...)
-			mustOpen(t, redis.Config{Addresses: []string{srv.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}).Close()
-			if got := log.String(); !strings.Contains(got, test.want) || test.want == "" && got != "" {
-				t.Errorf("Open logged %q, want %q", got, test.want)
-			}
-		})
-	}
 }
 
 // TestEveryNameHasTTL checks the TTL of each kind of Redis key.

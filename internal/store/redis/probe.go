@@ -3,8 +3,6 @@ package redis
 import (
 	"cmp"
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/redis/rueidis"
 
@@ -31,13 +29,40 @@ func Probe(ctx context.Context, cfg Config) ([]store.Finding, error) {
 	if err := m.checkWithoutWriting(ctx); err != nil {
 		return nil, describeOpenError(&cfg, err)
 	}
-	// Use script texts that no node uses. Nodes trust a server that has their scripts in its cache,
-	// but this server has not been checked for lost data; see guard.go.
-	m.redis.term.Store(newTermScripts(term{servers: serverIDs{"probe"}}))
+	settings := m.readSettings(ctx)
+	if err := m.checkSettings(ctx, settings); err != nil {
+		return nil, err
+	}
+	m.useProbeScripts()
 	if err := cmp.Or(m.checkReplicas(), transfer.CheckFinished(ctx, s)); err != nil {
 		return nil, err
 	}
-	return append(m.Restrictions(), m.findRiskySettings(ctx)...), nil
+	return append(m.Restrictions(), m.findRiskySettings(ctx, settings)...), nil
+}
+
+// PeekItems returns the store's identity and the items of a set, without writing. The identity is
+// empty if no node has used the store. Call Probe first.
+func PeekItems(ctx context.Context, cfg Config, set string) (identity string, _ []store.Item, _ error) {
+	s, err := dial(&cfg)
+	if err != nil {
+		return "", nil, err
+	}
+	defer s.pool.Close()
+	s.monitor.topology.refreshMasters(ctx)
+	if err := s.loadFormat(ctx); rueidis.IsRedisNil(err) {
+		return "", nil, nil
+	} else if err != nil {
+		return "", nil, err
+	}
+	s.monitor.useProbeScripts()
+	items, err := s.ListItems(ctx, set, "", "", 0)
+	return s.Identity(), items, err
+}
+
+// useProbeScripts switches to script texts that no node uses. Nodes trust a server that has their
+// scripts in its cache, but this server has not been checked for lost data; see guard.go.
+func (m *monitor) useProbeScripts() {
+	m.redis.term.Store(newTermScripts(term{servers: serverIDs{"probe"}}))
 }
 
 // checkWithoutWriting is like CheckWrites, but does not create the format entry.
@@ -80,35 +105,6 @@ func (m *monitor) Restrictions() (all []store.Finding) {
 	}
 	if r := m.refusals.Load(); r != nil {
 		all = append(all, r.findings()...)
-	}
-	return all
-}
-
-// findRiskySettings returns the settings with which Redis can lose messages or wastes memory.
-func (m *monitor) findRiskySettings(ctx context.Context) (all []store.Finding) {
-	if m.MayEvict() {
-		all = append(all, store.Finding{
-			Problem: "Redis evicts stored messages when it is full.",
-			Advice:  "Set its maxmemory-policy to noeviction.",
-		})
-	}
-	nodes := m.pool.Nodes()
-	for _, addr := range slices.Sorted(maps.Keys(nodes)) {
-		if risk := checkPersistence(ctx, nodes[addr]); risk != nil && !slices.Contains(all, risk.finding()) {
-			all = append(all, risk.finding())
-		}
-	}
-	if !m.redis.waitsForReplicas() && m.topology.loadMasters().anyMaster(func(s *masterState) bool { return s.replicas > 0 }) {
-		all = append(all, store.Finding{
-			Problem: "A failover of Redis loses the acknowledged messages that have not reached the replica.",
-			Advice:  "Set redis.wait_replicas to the number of replicas.",
-		})
-	}
-	if m.isCopyRefused(ctx) && !m.hasSmallStreamNodes(ctx) {
-		all = append(all, store.Finding{
-			Problem: "Redis may reserve 4 kB for each key, because it does not allow the command COPY.",
-			Advice:  "Add +copy to the Redis user, or set stream-node-max-bytes to 512 in Redis.",
-		})
 	}
 	return all
 }

@@ -41,6 +41,12 @@ type Config struct {
 	WaitReplicas int    // number of replicas that must have a message before it is acknowledged
 	Prefix       string // prefix of all Redis keys, without braces; default: "gopush:"
 
+	// RequireDurable makes Open refuse a Redis whose settings can lose acknowledged messages.
+	RequireDurable bool
+	// IsWaitUnset means that the operator has not chosen WaitReplicas. Open then refuses Sentinel,
+	// and a Redis Cluster with replicas.
+	IsWaitUnset bool
+
 	// MaxStoredPerKey limits the messages of a key; 0 means no limit. Expired messages are dropped
 	// first, then the oldest.
 	MaxStoredPerKey int
@@ -126,6 +132,9 @@ func Open(cfg Config) (*Store, error) {
 	s.stop = stop
 	s.pool.startGoroutine(func() { s.monitor.watchHealth(ctx) })
 	s.pool.startGoroutine(func() { s.announcer.Run(ctx) })
+	if cfg.RequireDurable {
+		s.pool.startGoroutine(func() { s.monitor.watchSettings(ctx) })
+	}
 	return s, nil
 }
 

@@ -141,7 +141,7 @@ func TestProbeReportsWeakerGuarantees(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantFindings(t, findings, "INFO in scripts", "XCLAIM", "evicts", "does not show its settings", "COPY")
+	wantFindings(t, findings, "INFO in scripts", "XCLAIM", "volatile-lru", "does not show its settings", "COPY")
 	if name := send(t, rawClient(t, srv.Addr), "RANDOMKEY"); name != "" {
 		t.Errorf("the probe has left %s behind", name)
 	}

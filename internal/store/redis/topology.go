@@ -54,8 +54,8 @@ func (t *topology) refreshMasters(ctx context.Context) {
 	}
 }
 
-// setMasters records the state of the masters. It logs new evictions, and warns about a
-// maxmemory-policy that allows evictions.
+// setMasters records the state of the masters. It logs new evictions, and warns if they cannot be
+// detected.
 func (t *topology) setMasters(now masterStates) {
 	before := t.loadMasters()
 	t.masterStates.Store(&now)
@@ -67,9 +67,6 @@ func (t *topology) setMasters(now masterStates) {
 		}
 		if m.policy == "" && m.runID == "" && t.policyWarnings.Allow(warningInterval) {
 			t.log.Warn("redis does not say whether it evicts stored messages: allow its user the command INFO", "address", addr)
-		}
-		if m.mayEvict() && t.policyWarnings.Allow(warningInterval) {
-			t.log.Warn("redis may evict stored messages: set its maxmemory-policy to noeviction", "address", addr, "maxmemory-policy", m.policy)
 		}
 	}
 }
