@@ -67,6 +67,7 @@ func TestEventsResumeFromTheParametersOfPolyfills(t *testing.T) {
 	for query, want := range map[string]string{
 		"&lastEventId=" + seen:                         seen,
 		"&lastEventId=&r=8135":                         "0-0",
+		"&_=1797964219429&stream=messages":             "0-0",
 		"&evs_preamble=2056&evs_last_event_id=" + seen: seen,
 	} {
 		if got := testkit.OpenStream(t, n.Public[0], "/v1/sub/k?after=0"+query, "Accept", testkit.EventStreamType).ReadStart(); got != want {
@@ -76,5 +77,15 @@ func TestEventsResumeFromTheParametersOfPolyfills(t *testing.T) {
 	s := testkit.OpenStream(t, n.Public[0], "/v1/sub/k?lastEventId=0-0", "Accept", testkit.EventStreamType, "Last-Event-ID", seen)
 	if got := s.ReadStart(); got != seen {
 		t.Errorf("the stream starts at %s, want the header's position %s", got, seen)
+	}
+}
+
+func TestRoutesIgnoreTheParameterOfJQuery(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--namespace", `[{"prefix":"room:","presence":"everybody"}]`)
+	for _, url := range []string{n.PublicURL("/v1/presence/room:1"), n.AdminURL("/v1/keys/k/messages")} {
+		if got := testkit.DoHTTP(t, "GET", url+"?_=1797964219429", ""); got.Status != 200 {
+			t.Errorf("GET %s: %d %s", url, got.Status, got.Body)
+		}
 	}
 }
