@@ -1,19 +1,16 @@
 package main
 
 import (
-	"fmt"
 	"log/slog"
-	"net"
 	"strings"
+
+	"github.com/coreos/go-systemd/v22/daemon"
 )
 
 // systemdNotifier notifies systemd of the node's state if the process was started with
 // Type=notify-reload; see sd_notify(3). As a result, "systemctl start" and "systemctl reload"
 // return when the node is ready, and "systemctl status" shows why a reload failed.
-type systemdNotifier struct {
-	socket string // value of NOTIFY_SOCKET; if empty, nothing is sent
-	log    *slog.Logger
-}
+type systemdNotifier struct{ log *slog.Logger }
 
 // lineJoiner joins the lines of an error, because STATUS must be a single line.
 var lineJoiner = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ")
@@ -33,22 +30,14 @@ func (s systemdNotifier) ready(pending []string, failure error) {
 // reloading reports that the node is reloading its configuration. The caller must call ready
 // afterwards.
 func (s systemdNotifier) reloading() {
-	s.notify(fmt.Sprintf("RELOADING=1\nMONOTONIC_USEC=%d", monotonic().Microseconds()))
+	s.notify("RELOADING=1\n" + daemon.SdNotifyMonotonicUsec())
 }
 
 func (s systemdNotifier) stopping() { s.notify("STOPPING=1") }
 
-// notify sends state, which has one VARIABLE=value per line, in a single datagram.
+// notify sends state, which has one VARIABLE=value per line, if systemd has asked for it.
 func (s systemdNotifier) notify(state string) {
-	if s.socket == "" {
-		return
-	}
-	conn, err := net.Dial("unixgram", s.socket)
-	if err == nil {
-		_, err = conn.Write([]byte(state))
-		conn.Close()
-	}
-	if err != nil {
+	if _, err := daemon.SdNotify(false, state); err != nil {
 		s.log.Warn("cannot notify systemd", "err", err)
 	}
 }

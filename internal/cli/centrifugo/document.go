@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/BurntSushi/toml"
@@ -29,17 +30,20 @@ func parseDocument(name string, content []byte) (map[string]any, error) {
 	case ".yaml", ".yml":
 		return parseYAML(text)
 	}
-	code := bytes.TrimSpace(blankComments(text))
+	code := bytes.TrimSpace(commentLine.ReplaceAll(text, nil))
 	firstLine, _, _ := bytes.Cut(code, []byte("\n"))
 	beforeColon, _, _ := bytes.Cut(firstLine, []byte(":"))
 	switch {
-	case bytes.HasPrefix(code, []byte("{")):
+	case bytes.HasPrefix(code, []byte("{")), bytes.HasPrefix(code, []byte("/")):
 		return parseJSON(text)
 	case bytes.HasPrefix(code, []byte("[")) || bytes.Contains(beforeColon, []byte("=")):
 		return parseTOML(text)
 	}
 	return parseYAML(text)
 }
+
+// commentLine matches a comment of TOML or YAML that has a line of its own.
+var commentLine = regexp.MustCompile(`(?m)^\s*#.*`)
 
 func parseTOML(text []byte) (document map[string]any, err error) {
 	err = toml.Unmarshal(text, &document)
