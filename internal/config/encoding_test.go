@@ -122,7 +122,7 @@ func TestClusterSecretOfEarlierVersionsStillWorks(t *testing.T) {
 }
 
 // Invisible characters around the cluster secret are removed, so that all nodes get the same
-// secret. The original form is accepted too, because cluster.old_secret keeps these characters.
+// secret. That also holds when the secret becomes cluster.old_secret.
 func TestClusterSecretIsNormalized(t *testing.T) {
 	t.Parallel()
 	const secret = "ein Geheimnis für alle"
@@ -134,13 +134,13 @@ func TestClusterSecretIsNormalized(t *testing.T) {
 			"variable": func() (config.Config, error) { return config.Load(nil, []string{"GOPUSH_CLUSTER_SECRET=" + raw}) },
 		} {
 			got, err := c()
-			if err != nil || got.ClusterSecret != secret || string(got.ClusterOldSecret) != raw {
+			if err != nil || got.ClusterSecret != secret || got.ClusterOldSecret != "" {
 				t.Errorf("%s %+q: secret %+q, old %+q, %v", from, raw, string(got.ClusterSecret), string(got.ClusterOldSecret), err)
 			}
 		}
 	}
-	c, err := config.Load([]string{"--cluster.secret", secret + " ", "--cluster.old-secret", "the one before, as it is "}, nil)
-	if err != nil || c.ClusterSecret != secret || c.ClusterOldSecret != "the one before, as it is " {
+	c, err := config.Load([]string{"--cluster.secret", secret + " ", "--cluster.old-secret", "the one before, with a space "}, nil)
+	if err != nil || c.ClusterSecret != secret || c.ClusterOldSecret != "the one before, with a space" {
 		t.Errorf("with an old secret: secret %+q, old %+q, %v", string(c.ClusterSecret), string(c.ClusterOldSecret), err)
 	}
 }

@@ -45,7 +45,8 @@ func (f *Flags) readSecrets(l *loader) {
 	}
 	_, c.SubJWTSecret = l.readSecret("subscription_jwt.hmac_secret", c.SubJWTSecret, c.SubJWTSecretFile)
 	_, c.RegistryPassword = l.readSecret("cluster.registry_password", c.RegistryPassword, c.RegistryPasswordFile)
-	f.readClusterSecrets(l)
+	c.ClusterOldSecret = l.readClusterSecret("cluster.old_secret", c.ClusterOldSecret, c.ClusterOldSecretFile)
+	c.ClusterSecret = l.readClusterSecret("cluster.secret", c.ClusterSecret, c.ClusterSecretFile)
 	_, c.HookSecret = l.readSecret("hooks.secret", c.HookSecret, c.HookSecretFile)
 	c.readWebhookSecrets(l)
 	c.readWebPushKey(l)
@@ -53,23 +54,15 @@ func (f *Flags) readSecrets(l *loader) {
 	c.readPhoneKeys(l)
 }
 
-// readClusterSecrets reads and normalizes the cluster secret, so that all nodes get the same bytes.
-// It trims invisible characters, and composes letters that macOS writes in two parts (ü as u and
-// ¨). A secret that would become too short stays unchanged.
-//
-// The original form is accepted as the old secret, unless cluster.old_secret is set. That setting
-// is not normalized, so a node that already has the next secret may know only the original form.
-func (f *Flags) readClusterSecrets(l *loader) {
-	c := &f.Config
-	c.ClusterOldSecret, _ = l.readSecret("cluster.old_secret", c.ClusterOldSecret, c.ClusterOldSecretFile)
-	raw, text := l.readSecret("cluster.secret", c.ClusterSecret, c.ClusterSecretFile)
-	c.ClusterSecret = raw
+// readClusterSecret reads and normalizes a secret of the cluster, so that all nodes get the same
+// bytes. It trims invisible characters, and composes letters that macOS writes in two parts (ü as u
+// and ¨). A secret that would become too short stays unchanged.
+func (l *loader) readClusterSecret(name string, given Secret, file string) Secret {
+	raw, text := l.readSecret(name, given, file)
 	if visible := Secret(norm.NFC.String(charset.Trim(string(text)))); len(visible) >= minClusterSecret {
-		c.ClusterSecret = visible
+		return visible
 	}
-	if subtle.ConstantTimeCompare([]byte(raw), []byte(c.ClusterSecret)) == 0 && c.ClusterOldSecret == "" {
-		c.ClusterOldSecret = raw
-	}
+	return raw
 }
 
 // readSecret returns the secret of the named setting. The secret is either given directly, or read
