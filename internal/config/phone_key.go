@@ -104,11 +104,9 @@ func parseServiceAccount(text string) (PhoneCredentials, error) {
 	return PhoneCredentials{Key: key, KeyID: account.KeyID, Issuer: account.Email, Project: account.Project, TokenURL: account.TokenURL}, nil
 }
 
-var pemArmor = regexp.MustCompile(`-----[A-Z ]+-----|\\[rn]`)
-
-// parseRSAKey parses PEM whose line breaks may be missing or escaped. It returns nil if it fails.
+// parseRSAKey returns the RSA key in PEM text, or nil.
 func parseRSAKey(text string) *rsa.PrivateKey {
-	der := decodeKeyText(pemArmor.ReplaceAllString(text, ""))
+	der := privateKeyInPEM(text)
 	parsed, err := x509.ParsePKCS8PrivateKey(der)
 	if err != nil {
 		parsed, _ = x509.ParsePKCS1PrivateKey(der)

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"gopush/internal/base/charset"
+	"gopush/internal/base/pemtext"
 )
 
 // WebPushKey returns the key in webpush.private_key, or nil if the setting is empty or invalid.
@@ -42,8 +43,6 @@ func (c *Config) readWebPushKey(l *loader) {
 }
 
 var (
-	// vapidPEM also matches a block whose line breaks have become spaces.
-	vapidPEM = regexp.MustCompile(`-----BEGIN (?:EC )?PRIVATE KEY-----([^-]*)-----END`)
 	// vapidMember matches the private key in a JWK, and in the JSON, the text and the environment
 	// files that Web Push libraries write.
 	vapidMember = regexp.MustCompile(`(?i)(?:"d"|private[ _-]?key["']?)\s*(?:=>|[:=])\s*["']?([a-z0-9+/_-]{40,})`)
@@ -70,19 +69,31 @@ func parseVAPIDKey(text string) (*ecdsa.PrivateKey, error) {
 			return nil, errVAPIDCurve
 		}
 	}
-	switch block, member := vapidPEM.FindStringSubmatch(text), vapidMember.FindStringSubmatch(text); {
-	case block != nil:
-		return parseVAPIDDER(decodeKeyText(block[1]))
+	switch der, member := privateKeyInPEM(text), vapidMember.FindStringSubmatch(text); {
+	case strings.Contains(text, "BEGIN RSA"):
+		return nil, errVAPIDCurve
+	case der != nil:
+		return parseVAPIDDER(der)
 	case member != nil:
 		return parseVAPIDBytes(decodeKeyText(member[1]))
 	case strings.Contains(text, "ENCRYPTED"):
 		return nil, errors.New("is encrypted; remove the passphrase with: openssl pkey -in FILE")
-	case strings.Contains(text, "BEGIN RSA"):
-		return nil, errVAPIDCurve
 	case vapidPublic.MatchString(text):
 		return nil, errVAPIDPublic
 	}
 	return parseVAPIDBytes(decodeKeyText(strings.Trim(charset.Trim(text), `"'`)))
+}
+
+// privateKeyInPEM returns the DER of the first private key in text that has no passphrase, or nil.
+func privateKeyInPEM(text string) []byte {
+	blocks, _ := pemtext.Decode(text)
+	for _, block := range blocks {
+		isEncrypted := strings.Contains(block.Type, "ENCRYPTED") || block.Headers["DEK-Info"] != ""
+		if strings.HasSuffix(block.Type, "PRIVATE KEY") && !isEncrypted {
+			return block.Bytes
+		}
+	}
+	return nil
 }
 
 const scalarBytes = 32
