@@ -1,5 +1,3 @@
-// The Go tests run this file with the current and the released node.
-
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { describe, test } from "node:test";
