@@ -3,15 +3,16 @@
 package main
 
 import (
+	"errors"
 	"regexp"
 	"time"
 )
 
 // defaultWakeAfter returns the first wake_after in the configuration, which is that of the inboxes.
-// It returns 0 for the versions before 0.6.0, whose "gopush init" writes none.
 func (r *rig) defaultWakeAfter() time.Duration {
 	found := regexp.MustCompile(`(?m)^wake_after *= "(.*)"`).FindStringSubmatch(r.readFile("gopush.toml"))
 	if found == nil {
+		r.fail(errors.New("gopush init has written no wake_after"))
 		return 0
 	}
 	wakeAfter, err := time.ParseDuration(found[1])

@@ -121,10 +121,7 @@ func (p *page) subscribe() bool {
 	if p.connects.Load() > 0 {
 		resume = fmt.Sprintf(`,"subs":{%q:{"recover":true,"offset":%d,"epoch":"g"}}`, p.key, p.last.Load())
 	}
-	data := `"deletions":true,"gopush_streams":true`
-	if !p.rig.oldPages {
-		data += `,"gopush_inbox":true`
-	}
+	const data = `"deletions":true,"gopush_streams":true,"gopush_inbox":true`
 	got := p.ask(`"connect":{"token":%q,"data":{%s},"name":"js"%s}`, p.rig.signToken(p.user), data, resume)
 	if got == nil {
 		return false
@@ -151,9 +148,6 @@ func (p *page) call(method, data string) *reply {
 func (p *page) onMessage(m publication) {
 	if p.last.Swap(m.Offset) >= m.Offset || p.hasAllMessages() {
 		p.rig.fail(fmt.Errorf("the message %s of %s is repeated or out of order", formatID(m.Offset), p.key))
-	}
-	if p.rig.oldPages {
-		p.queueLoad(fmt.Sprintf(`"ids":[%q]`, formatID(m.Offset)))
 	}
 	p.got.Add(1)
 }
@@ -192,7 +186,7 @@ func (p *page) load(query string) bool {
 	}
 	// After a reconnect, the page already has the payloads.
 	brief := ""
-	if p.lostAt.Load() != nil && !p.rig.oldPages {
+	if p.lostAt.Load() != nil {
 		brief = `,"gopush_brief":true`
 	}
 	const list = `"rpc":{"method":"gopush.inbox","data":{"key":%q,` + firstPage + `%s}}%s`

@@ -18,27 +18,15 @@ func (p *page) notify(options string) {
 func (p *page) newestID() string { return strconv.Quote(formatID(p.last.Load())) }
 
 // openBell marks all messages as seen.
-func (p *page) openBell() { p.mark(`"seen":`+p.newestID(), `"limit":0`) }
+func (p *page) openBell() { p.mustCall("mark", `"seen":`+p.newestID()) }
 
 // click marks the newest message as read.
-func (p *page) click() {
-	ids := `"ids":[` + p.newestID() + `]`
-	p.mark(`"mark":"read",`+ids, ids)
-}
+func (p *page) click() { p.mustCall("mark", `"mark":"read","ids":[`+p.newestID()+`]`) }
 
 // readAll moves the read marker to the newest message.
 func (p *page) readAll() {
 	p.mustCall("ack", `"id":`+p.newestID())
 	p.mustCall("inbox", `"limit":0`)
-}
-
-// mark calls gopush.mark. A page that imitates the JavaScript package of 0.5.0 then reloads its
-// inbox with the given query.
-func (p *page) mark(data, query string) {
-	p.mustCall("mark", data)
-	if p.rig.oldPages {
-		p.mustCall("inbox", query)
-	}
 }
 
 func (p *page) mustCall(method, data string) *reply {

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -27,8 +26,6 @@ const (
 	// serialMark precedes the serial number in a message, by which tabs recognise each broadcast.
 	serialMark = "@@"
 )
-
-var errUnknownRoute = errors.New("the server does not have the route")
 
 // A tab is an open web page that gets Server-Sent Events for three keys. The rig fails if the tab
 // is disconnected, or gets a gap notice or a repeated message.
@@ -58,18 +55,13 @@ func (t *tab) view(position string) error {
 		return t.openEventSource()
 	}
 
-	// These are the requests of sdk/js/src/live/stream.js. The second is for version 0.10.0.
+	// This is the request of sdk/js/src/live/stream.js.
 	now := time.Now().Truncate(time.Second)
 	token := t.signPageToken(now)
 	after := slices.Repeat([]string{fmt.Sprint(now.Add(-maxRenderTime).UnixMilli())}, len(t.keys()))
 	body := fmt.Sprintf(`{"subscriptions":[{"token":%q,"keys":%s,"after":%s}],"returning":false,"poll":false,"flush":false}`,
 		token, jsonList(t.keys()), jsonList(after))
-	err := t.open("POST", "/v1/live", body, "Content-Type", "application/json", "Origin", "https://example.com")
-	if !errors.Is(err, errUnknownRoute) {
-		return err
-	}
-	query := url.Values{"key": t.keys(), "lastEventId": {strings.Join(after, ",")}}
-	return t.open("GET", "/v1/sub?"+query.Encode(), "", "Authorization", "Bearer "+token)
+	return t.open("POST", "/v1/live", body, "Content-Type", "application/json", "Origin", "https://example.com")
 }
 
 // switchToEventSource replaces the page with one whose EventSource gets only new messages.
@@ -180,9 +172,6 @@ func (t *tab) send(ctx context.Context, method, path, body string, headers []str
 	}
 
 	defer response.Body.Close()
-	if response.StatusCode == http.StatusNotFound {
-		return nil, fmt.Errorf("%w %s", errUnknownRoute, request.URL.Path)
-	}
 	text, _ := bufio.NewReader(response.Body).ReadString('\n')
 	return nil, fmt.Errorf("%s %s: %s %s: %.400s", method, request.URL.Path, response.Proto, response.Status, text)
 }
