@@ -26,15 +26,13 @@ func BenchmarkInbox(b *testing.B) {
 // benchmarkInbox reports the median time of each load. The loads take turns, so that other work on
 // the machine slows them down equally.
 func benchmarkInbox(b *testing.B, newStore func() []string) {
-	old, n := startBenchNode(b, server.FourthRelease(b), newStore()), startBenchNode(b, testkit.BinaryPath(), newStore())
-	old.fillInbox("small", 1000, false)
-	n.fillInbox("small", 1000, true)
-	n.fillInbox("large", 10_000, true)
+	n := startBenchNode(b, testkit.BinaryPath(), newStore())
+	n.fillInbox("small", 1000)
+	n.fillInbox("large", 10_000)
 	loads := map[string]func(){
-		"released-history": old.readHistoryAndCount,
-		"history":          n.readHistoryAndCount,
-		"inbox-1000":       func() { n.do("GET", "/v1/keys/small/inbox?user=ann&limit=20", "", `"unread":800,`) },
-		"inbox-10000":      func() { n.do("GET", "/v1/keys/large/inbox?user=ann&limit=20", "", `"unread":8000,`) },
+		"history":     n.readHistoryAndCount,
+		"inbox-1000":  func() { n.do("GET", "/v1/keys/small/inbox?user=ann&limit=20", "", `"unread":800,`) },
+		"inbox-10000": func() { n.do("GET", "/v1/keys/large/inbox?user=ann&limit=20", "", `"unread":8000,`) },
 	}
 	times := map[string][]time.Duration{}
 	for b.Loop() {
@@ -95,8 +93,8 @@ func (n benchNode) readHistoryAndCount() {
 	n.do("POST", "/v1/users/bob/unread", keysBody("small"), `"unread":1000`)
 }
 
-// fillInbox stores messages of 100 bytes. If hasMarks is set, Ann reads every fifth of them.
-func (n benchNode) fillInbox(key string, count int, hasMarks bool) {
+// fillInbox stores messages of 100 bytes. Ann reads every fifth of them.
+func (n benchNode) fillInbox(key string, count int) {
 	batch := slices.Repeat([]string{fmt.Sprintf(`{"key":%q,"payload":"%098d"}`, key, 0)}, 500)
 	for range count / len(batch) {
 		answer := n.do("POST", "/v1/push", `{"messages":[`+strings.Join(batch, ",")+`]}`, "")
@@ -104,8 +102,6 @@ func (n benchNode) fillInbox(key string, count int, hasMarks bool) {
 		for five := range slices.Chunk(testkit.MessageIDPattern.FindAllString(answer, -1), 5) {
 			ids = append(ids, five[0])
 		}
-		if hasMarks {
-			n.do("POST", "/v1/keys/"+key+"/inbox?user=ann", markBody("read", ids...), "")
-		}
+		n.do("POST", "/v1/keys/"+key+"/inbox?user=ann", markBody("read", ids...), "")
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 func TestMarksSurviveCrashRollbackBackupAndCopies(t *testing.T) {
 	t.Parallel()
-	released, first := server.FourthRelease(t), newStore(t, "pebble")
+	released, first := server.Released(t), newStore(t, "pebble")
 	n := first.start(t)
 	ids := pushForReceipts(n, "k", 4)
 	changeInbox(n, "k", "ann", markBody("read", ids[1]))
@@ -22,7 +22,7 @@ func TestMarksSurviveCrashRollbackBackupAndCopies(t *testing.T) {
 	n.Kill()
 
 	old := testkit.StartNodeWith(t, t.TempDir(), []string{released}, first.flags...)
-	expectUnreadOfReceipts(old, "k", "", "ann/+4")
+	expectInbox(t, inboxURL(old, "k", "ann")+"&view=all", "", "4 3 2a 1r 2/1 2100-01-01T00:00:00Z")
 	file, from := filepath.Join(t.TempDir(), "gopush.backup"), newStore(t, "pebble")
 	testkit.RunToEnd(t, exec.Command(testkit.BinaryPath(), "backup", file, "--admin", old.Admin[0]))
 	testkit.RunToEnd(t, exec.Command(testkit.BinaryPath(), "restore", file, "--data", from.flags[1]))

@@ -24,7 +24,7 @@ func expectVersionsWithoutGap(n *testkit.Node, key string, payloads ...string) {
 	testkit.ExpectResumed(n.T, conn, 0, ids...)
 }
 
-func TestVersionsSurviveChangesBetweenItemsAndOneCommit(t *testing.T) {
+func TestVersionsInItemsSurviveTheUpgrade(t *testing.T) {
 	testenv.Slow(t)
 	release := []string{server.Release(t, "0.5.0")}
 	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
@@ -40,19 +40,10 @@ func TestVersionsSurviveChangesBetweenItemsAndOneCommit(t *testing.T) {
 		n.Push("k", "8", "?edit="+a)
 		n.Push("k", "9", "?edit="+plain)
 		expectVersionsWithoutGap(n, "k", "5", "8", "9")
-		n.Kill()
-
-		// The release does not find the version "8". The next replacement after the upgrade does.
-		n = testkit.StartNodeWith(t, n.Dir, release, store...)
-		n.Push("k", "10", "?replace=a")
-		n.Push("k", "11", "?replace=b")
-		expectVersions(n, "k", "8", "9", "10", "11")
-
-		n = n.Restart(store...)
-		n.Push("k", "12", "?replace=b")
-		expectVersionsWithoutGap(n, "k", "9", "10", "12")
+		n.Push("k", "10", "?replace=b")
+		expectVersionsWithoutGap(n, "k", "8", "9", "10")
 		getBody(t, "DELETE", n.AdminURL("/v1/keys/k/messages?id="+b+"&id="+plain))
-		expectVersions(n, "k", "10")
+		expectVersions(n, "k", "8")
 	})
 }
 

@@ -90,23 +90,11 @@ type release struct {
 
 func latestRelease(t *testing.T) release { return release{server.Released(t), []string{"alice"}} }
 
-// In version 0.3.0, all users share a consumer group.
-func thirdRelease(t *testing.T) release {
-	return release{server.ThirdRelease(t), []string{"bob", "alice"}}
-}
-
 func forEachRelease(t *testing.T, test func(t *testing.T, r release)) {
 	t.Parallel()
-	t.Run("latest", func(t *testing.T) { test(t, latestRelease(t)) })
-	t.Run("0.11.0", func(t *testing.T) { test(t, release{server.Release(t, "0.11.0"), []string{"alice"}}) })
-	t.Run("0.10.0", func(t *testing.T) { test(t, release{server.Release(t, "0.10.0"), []string{"alice"}}) })
-	t.Run("0.9.0", func(t *testing.T) { test(t, release{server.Release(t, "0.9.0"), []string{"alice"}}) })
-	t.Run("0.8.0", func(t *testing.T) { test(t, release{server.Release(t, "0.8.0"), []string{"alice"}}) })
-	t.Run("0.7.0", func(t *testing.T) { test(t, release{server.Release(t, "0.7.0"), []string{"alice"}}) })
-	t.Run("0.6.0", func(t *testing.T) { test(t, release{server.Release(t, "0.6.0"), []string{"alice"}}) })
-	t.Run("0.5.0", func(t *testing.T) { test(t, release{server.Release(t, "0.5.0"), []string{"alice"}}) })
-	t.Run("0.4.0", func(t *testing.T) { test(t, release{server.FourthRelease(t), []string{"alice"}}) })
-	t.Run("0.3.0", func(t *testing.T) { test(t, thirdRelease(t)) })
+	server.ForEachRelease(t, "0.4.0", func(t *testing.T, binary string) { test(t, release{binary, []string{"alice"}}) })
+	// In version 0.3.0, all users share a consumer group.
+	t.Run("0.3.0", func(t *testing.T) { test(t, release{server.Release(t, "0.3.0"), []string{"bob", "alice"}}) })
 }
 
 func TestDataOfUsersSurvivesTheUpgrade(t *testing.T) {
@@ -161,12 +149,7 @@ func TestIndexErasuresAndPrioritiesSurviveAChangeOfVersion(t *testing.T) {
 			r.expectPriority("low", "scheduled")
 		})
 	}
-	t.Run("upgrade", func(t *testing.T) { check(t, server.Released(t), testkit.BinaryPath()) })
-	t.Run("0.11.0", func(t *testing.T) { check(t, server.Release(t, "0.11.0"), testkit.BinaryPath()) })
-	t.Run("0.10.0", func(t *testing.T) { check(t, server.Release(t, "0.10.0"), testkit.BinaryPath()) })
-	t.Run("0.9.0", func(t *testing.T) { check(t, server.Release(t, "0.9.0"), testkit.BinaryPath()) })
-	t.Run("0.8.0", func(t *testing.T) { check(t, server.Release(t, "0.8.0"), testkit.BinaryPath()) })
-	t.Run("0.7.0", func(t *testing.T) { check(t, server.Release(t, "0.7.0"), testkit.BinaryPath()) })
+	server.ForEachRelease(t, "0.7.0", func(t *testing.T, released string) { check(t, released, testkit.BinaryPath()) })
 	t.Run("return", func(t *testing.T) {
 		testenv.Repetition(t)
 		check(t, testkit.BinaryPath(), server.Released(t))

@@ -83,38 +83,43 @@ func awaitOneRetry(t *testing.T, items store.Items) {
 func TestWaitingCampaignSurvivesAChangeOfVersion(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
+	server.ForEachRelease(t, "0.5.0", func(t *testing.T, released string) { checkWaitingCampaign(t, released, testkit.BinaryPath()) })
+	t.Run("rollback", func(t *testing.T) { checkWaitingCampaign(t, testkit.BinaryPath(), server.Released(t)) })
+}
+
+func checkWaitingCampaign(t *testing.T, from, to string) {
+	t.Parallel()
 	services := testkit.StartPhoneServices(t)
-	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1, Flags: slices.Concat(userNodeFlags(), services.Flags())})
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 1, Idle: true, Flags: slices.Concat(userNodeFlags(), services.Flags())})
 	items, err := redis.Open(redis.Config{Addresses: []string{c.Store.Addr}, MaxPause: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer items.Close()
 	member := c.Members[0]
-	for round, next := range []string{server.Released(t), "", server.Release(t, "0.10.0"), "", server.Release(t, "0.9.0"), "", server.Release(t, "0.8.0"), "", server.Release(t, "0.7.0"), "", server.Release(t, "0.6.0"), "", server.Release(t, "0.5.0"), ""} {
-		n, user := phoneNode{member.Node, services}, fmt.Sprint("user", round)
-		phone := n.newPhone("expo", user)
-		services.Fail(phone.token, 503, "Unavailable")
-		// The retry gets no answer before the crash, so that its job stays as it is.
-		running, endRunning := context.WithCancel(t.Context())
-		services.BeforeAnswer(func(testkit.PhoneNotification) {
-			if len(services.For(phone.token)) > 1 {
-				<-running.Done()
-			}
-		})
-		// Each round has new keys. A restarted node may append twice to an existing key, and the
-		// deadline of the failed attempt would stay for a minute.
-		keys := `"` + strings.Join(testkit.NumberRange(100*round+1, 100*round+100), `","`) + `","inbox:#` + user + `"`
-		n.admin("POST", "/v1/push", `{"messages":[{"keys":[`+keys+`],"payload":{"text":"sale"},"wake_after":1}]}`, "")
-		services.Await(t, phone.token, 1)
-		if next != "" {
-			awaitOneRetry(t, items)
+	member.Binary = from
+	c.StartAll()
+
+	n, user := phoneNode{member.Node, services}, "ann"
+	phone := n.newPhone("expo", user)
+	services.Fail(phone.token, 503, "Unavailable")
+	// The retry gets no answer before the crash, so that its job stays as it is.
+	running, endRunning := context.WithCancel(t.Context())
+	services.BeforeAnswer(func(testkit.PhoneNotification) {
+		if len(services.For(phone.token)) > 1 {
+			<-running.Done()
 		}
-		member.Kill()
-		endRunning()
-		services.Recover(phone.token)
-		member.Binary = next
-		member.Start()
-		n.expect(phone, "sale")
+	})
+	keys := `"` + strings.Join(testkit.NumberRange(1, 100), `","`) + `","inbox:#` + user + `"`
+	n.admin("POST", "/v1/push", `{"messages":[{"keys":[`+keys+`],"payload":{"text":"sale"},"wake_after":1}]}`, "")
+	services.Await(t, phone.token, 1)
+	if from == testkit.BinaryPath() {
+		awaitOneRetry(t, items)
 	}
+	member.Kill()
+	endRunning()
+	services.Recover(phone.token)
+	member.Binary = to
+	member.Start()
+	n.expect(phone, "sale")
 }

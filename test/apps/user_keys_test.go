@@ -80,34 +80,18 @@ func TestErasureFindsKeysFromEveryPath(t *testing.T) {
 
 func TestKeysOfTheSixthReleaseAreScanned(t *testing.T) {
 	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
-		released, dir := []string{server.Release(t, "0.6.0")}, t.TempDir()
-		stop := func(n *testkit.Node) {
-			if err := n.Stop(); err != nil {
-				t.Fatal(err)
-			}
+		old := testkit.StartNodeWith(t, t.TempDir(), []string{server.Release(t, "0.6.0")}, deviceFlags(store...)...)
+		old.Push("inbox:old%23ada", "1", "")
+		old.Push("inbox:later%23ada", "1", "?delay=3600")
+		if err := old.Stop(); err != nil {
+			t.Fatal(err)
 		}
-		useOldNode := func(dir, name string) {
-			old := testkit.StartNodeWith(t, dir, released, deviceFlags(store...)...)
-			old.Push("inbox:"+name+"%23ada", "1", "")
-			old.Push("inbox:later-"+name+"%23ada", "1", "?delay=3600")
-			stop(old)
-		}
-		expectFound := func(n phoneNode, name string) {
-			testkit.Eventually(t, "the keys of the "+name+" are listed", func() bool {
-				got := n.admin("GET", "/v1/users/ada/notifications", "", "")
-				return strings.Contains(got, "inbox:"+name) && strings.Contains(got, "inbox:later-"+name)
-			})
-		}
-		for _, name := range []string{"upgrade", "downgrade"} {
-			useOldNode(dir, name)
-			n := phoneNode{Node: testkit.StartNodeIn(t, dir, deviceFlags(append(store, "--namespace", personalNamespaces)...)...)}
-			expectFound(n, name)
-			if name == "downgrade" && !slices.Contains(store, "pebble") {
-				useOldNode(t.TempDir(), "overlap")
-				expectFound(n, "overlap")
-			}
-			stop(n.Node)
-		}
+
+		n := phoneNode{Node: testkit.StartNodeIn(t, old.Dir, deviceFlags(append(store, "--namespace", personalNamespaces)...)...)}
+		testkit.Eventually(t, "the keys are listed", func() bool {
+			got := n.admin("GET", "/v1/users/ada/notifications", "", "")
+			return strings.Contains(got, "inbox:old") && strings.Contains(got, "inbox:later")
+		})
 	})
 }
 

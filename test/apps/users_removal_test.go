@@ -248,7 +248,7 @@ func TestBansOfTheThirdReleaseApplyToWakeUps(t *testing.T) {
 	t.Parallel()
 	r := startWebhookReceiver(t)
 	flags := append(removalFlags(r.flags("5s")...), testkit.StoreFlags(t, "redis")...)
-	old := testkit.StartNodeWith(t, t.TempDir(), []string{server.ThirdRelease(t)}, flags...)
+	old := testkit.StartNodeWith(t, t.TempDir(), []string{server.Release(t, "0.3.0")}, flags...)
 	joinWithDevice(old, "in:a", "ann", "back", "gone")
 	for _, user := range []string{"gone", "back"} {
 		if _, err := newUserPublisher(old).RevokeUser(t.Context(), user); err != nil {

@@ -1,7 +1,6 @@
 package contract
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -41,11 +40,11 @@ var visitedPrefixes = map[string][]string{
 	},
 }
 
-// This test makes the request of every path with every credential in every namespace. The only
-// difference to version 0.10.0 is that a listed key can be read with Redis commands and /1/msg/get.
+// This test makes the request of every path with every credential in every namespace. The results
+// must equal those of the latest release.
 func TestTableOfAccessEqualsThatOfTheRelease(t *testing.T) {
 	testenv.Slow(t)
-	released := server.Release(t, "0.10.0")
+	released := server.Released(t)
 
 	for auth, prefixes := range visitedPrefixes {
 		t.Run(auth, func(t *testing.T) {
@@ -53,9 +52,6 @@ func TestTableOfAccessEqualsThatOfTheRelease(t *testing.T) {
 			for _, p := range contract.Paths() {
 				if p.Protocol == contract.Pusher || strings.HasSuffix(p.Name, "-listed") {
 					continue // Pusher has no namespaces, and the visitors cover the lists of keys.
-				}
-				if slices.Contains(p.Covers, "POST /v1/live") {
-					continue // Version 0.10.0 lacks this route.
 				}
 				t.Run(p.Name, func(t *testing.T) {
 					t.Parallel()
@@ -68,7 +64,6 @@ func TestTableOfAccessEqualsThatOfTheRelease(t *testing.T) {
 
 func compareAccess(before, now *cell, prefixes []string) {
 	t, p := now.t, now.path
-	hasIgnoredLists := p.Protocol == contract.Redis || strings.HasPrefix(p.Name, "msg-get")
 	for _, prefix := range prefixes {
 		for _, v := range visitors {
 			if v.kind != 0 && v.kind&p.Accepts == 0 {
@@ -77,11 +72,7 @@ func compareAccess(before, now *cell, prefixes []string) {
 
 			was, is := before.serves(v, prefix), now.serves(v, prefix)
 			t.Logf("%s in %s was served: %t, and is served: %t", v.name, prefix, was, is)
-
-			// Counting needs the right to subscribe, besides a right to presence that any user has here.
-			lacksOnlySubscribing := p.Right == "presence" && (prefix == "only-presence:" || prefix == "no-subscribe:")
-			mayGain := v.name == "listed" && hasIgnoredLists && (onlyReads(p) || lacksOnlySubscribing)
-			if is != was && (was || !mayGain) {
+			if is != was {
 				t.Errorf("the access of the client %s to %s has changed from %t to %t", v.name, prefix, was, is)
 			}
 		}

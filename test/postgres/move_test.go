@@ -41,7 +41,7 @@ func TestMoveToAnotherServer(t *testing.T) {
 			t.Parallel()
 			from, program := server.StartPostgres(t, "wal_level=logical"), testkit.BinaryPath()
 			if test.isOld {
-				program = server.ThirdRelease(t)
+				program = server.Release(t, "0.3.0")
 			}
 			n := startProgram(t, program, from.Database, "--postgres.outbox")
 			waitForOutbox(from.Database)
@@ -211,7 +211,7 @@ func moveByUpgrade(t *testing.T, from *server.Postgres, lastWrites func()) *serv
 func TestDumpOfOldVersionReplacesMigratedSchema(t *testing.T) {
 	t.Parallel()
 	db, dir := server.SharedPostgres(t).NewDatabase(), newProgramDir(t, server.NeedPostgres(t))
-	old := startProgram(t, server.ThirdRelease(t), db, "--postgres.outbox")
+	old := startProgram(t, server.Release(t, "0.3.0"), db, "--postgres.outbox")
 	waitForOutbox(db)
 	fillKeys(old, "old")
 	must(t, old.Stop())

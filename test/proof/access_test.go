@@ -137,7 +137,7 @@ func TestBuildWithBrokenBansIsCaught(t *testing.T) {
 func TestCheckerFindsKnownBugsOfAccess(t *testing.T) {
 	testenv.Repetition(t)
 	t.Parallel()
-	binary := server.ThirdRelease(t)
+	binary := server.Release(t, "0.3.0")
 	for _, test := range []struct {
 		bug       string
 		start     startFunc
@@ -183,7 +183,7 @@ func TestCheckerFindsKnownBugsOfAccess(t *testing.T) {
 func TestCheckerFindsKnownBugsOfPusherRemovals(t *testing.T) {
 	testenv.Repetition(t)
 	t.Parallel()
-	binary := server.FourthRelease(t)
+	binary := server.Release(t, "0.4.0")
 	want := []proof.Finding{{Violation: proof.LateDelivery, Text: `Pusher member`}, {Violation: proof.LateDelivery, Text: `Pusher user`}}
 	expectFindings(t, want, func(try time.Duration) proof.Config {
 		cfg := mustStart(t, endAccess(startSingleNode, proof.Removal), binary)

@@ -98,7 +98,7 @@ func TestCheckerFindsKnownBugOfRejectedNode(t *testing.T) {
 	testenv.Repetition(t)
 	testenv.Need(t, "root and network namespaces", lab.CheckPrerequisites)
 	t.Parallel()
-	binary := server.FourthRelease(t)
+	binary := server.Release(t, "0.4.0")
 	want := []proof.Finding{{Violation: proof.Withheld, Text: `at n3.*/readyz answers 200`}}
 	expectFindings(t, want, func(try time.Duration) proof.Config {
 		cfg := mustStart(t, endAccess(startWithFirewalls("Redis"), proof.Removal), binary)

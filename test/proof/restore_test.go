@@ -47,7 +47,7 @@ func startWithRestores(_ *testing.T, binary, dir string) (proof.Config, error) {
 func TestCheckerFindsKnownBugsOfRestores(t *testing.T) {
 	testenv.Repetition(t)
 	t.Parallel()
-	binary := server.FourthRelease(t)
+	binary := server.Release(t, "0.4.0")
 	want := []proof.Finding{{Violation: proof.UnreportedGap, Text: `^stream .* instead of`}, {Violation: proof.UnreportedGap, Text: `Pusher wsPath`}}
 	expectFindings(t, want, func(try time.Duration) proof.Config {
 		cfg := mustStart(t, startWithRestores, binary)

@@ -28,7 +28,7 @@ func TestScenariosLeaveNoUnreportedGap(t *testing.T) {
 func TestCheckerFindsKnownUnreportedGaps(t *testing.T) {
 	testenv.Repetition(t)
 	t.Parallel()
-	binary := server.SecondRelease(t)
+	binary := server.Release(t, "0.2.0")
 	for _, test := range []struct {
 		fault    string
 		scenario proof.Scenario

@@ -59,9 +59,7 @@ func TestStreamsSurviveTheUpgradeAndTheReturn(t *testing.T) {
 
 func TestStreamsOfEarlierReleasesSurviveTheUpgrade(t *testing.T) {
 	t.Parallel()
-	for _, version := range []string{"0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0", "0.10.0", "0.11.0"} {
-		t.Run(version, func(t *testing.T) { checkStreamsSurviveTheUpgrade(t, server.Release(t, version)) })
-	}
+	server.ForEachRelease(t, "0.4.0", checkStreamsSurviveTheUpgrade)
 }
 
 func checkStreamsSurviveTheUpgrade(t *testing.T, released string) {
