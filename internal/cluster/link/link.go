@@ -122,16 +122,15 @@ type NodeStats struct {
 type Links struct {
 	Stats Stats
 
-	cfg             Config // set by New, never changed
-	sink            *sink  // set by New, never changed
-	chunks          chunkPool
-	maxMessageBytes atomic.Int64  // max_message_bytes, may be reloaded
-	everLinked      atomic.Bool   // at least one link has been up since the start
-	changed         chan struct{} // wakes Run to serve new peers and connections; capacity 1
-	refusals        refusalLog
-	unlisted        unlistedNodes
-	keptOut         keptOutNodes
-	secrets         secrets
+	cfg        Config // set by New, never changed
+	sink       *sink  // set by New, never changed
+	chunks     chunkPool
+	everLinked atomic.Bool   // at least one link has been up since the start
+	changed    chan struct{} // wakes Run to serve new peers and connections; capacity 1
+	refusals   refusalLog
+	unlisted   unlistedNodes
+	keptOut    keptOutNodes
+	secrets    secrets
 
 	mu    sync.Mutex
 	peers map[string]*Link
@@ -161,7 +160,6 @@ func New(cfg Config) *Links {
 		leaving:  map[string]*Link{},
 		accepted: map[*acceptedConn]struct{}{},
 	}
-	ls.maxMessageBytes.Store(int64(cfg.MaxMessageBytes))
 	ls.secrets.set(cfg.Secret, cfg.OldSecret)
 	ls.refusals.logged = map[refusedPeer]time.Time{}
 	ls.unlisted.nodes = map[string]unlistedNode{}
@@ -304,13 +302,6 @@ func (ls *Links) Accept(conn net.Conn, unread []byte) {
 		return
 	}
 	sleep.Signal(ls.changed)
-}
-
-// SetMaxMessageBytes changes Config.MaxMessageBytes while links are up. It must be called before
-// the node accepts messages of the new size.
-func (ls *Links) SetMaxMessageBytes(n int) {
-	ls.maxMessageBytes.Store(int64(n))
-	ls.Announce()
 }
 
 // Announce sends the current result of Config.Self to all linked nodes. See Handler.HelloChanged.

@@ -13,8 +13,7 @@ import (
 const (
 	// missedTopic asks for the report to the node that the query names.
 	missedTopic = "missed-notices"
-	// reportTopic carries a report for which the receiver has not asked. Version 0.8.0 refuses it,
-	// and reloads its pages after every stop.
+	// reportTopic carries a report for which the receiver has not asked.
 	reportTopic = "notices-report"
 
 	// pendingPollInterval is how often Leave checks whether all notices have been sent.

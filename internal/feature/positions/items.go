@@ -19,7 +19,7 @@ import (
 //
 // UTF-8 has no byte 0xff, and a tag has 8 bytes. So the positions of one user or token are a range
 // of names, which begins with the read marker. After an enrolment, the value of the read marker has
-// position.enrolledAt as a second number, which versions before 0.8.0 ignore.
+// position.enrolledAt as a second number.
 const (
 	keySetPrefix  = "receipts:key:"
 	userSetPrefix = "receipts:user:"

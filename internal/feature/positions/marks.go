@@ -24,8 +24,8 @@ import (
 //	inbox:KEY  OWNER m 0       when it was set  the ID at which the mute ends, or 0
 //
 // OWNER is the name of the read marker (items.go), and mark.until follows the value. Marks have
-// their own set, because version 0.4.0 would take them for devices. They are always written with
-// the read marker, so the user's list of keys leads to them.
+// their own set. They are always written with the read marker, so the user's list of keys leads to
+// them.
 type mark struct {
 	value, version int64
 	// Both times are in Unix milliseconds. No mark lasts beyond "until", when its message expires.

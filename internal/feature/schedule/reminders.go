@@ -24,9 +24,8 @@ const (
 )
 
 // If a job has a priority, the random part of its jobID begins with priorityMark and one byte for
-// the priority. So a search finds the priority in the queue's entries without reading the jobs, and
-// nodes of 0.6.0 can still decode the jobs. Fewer than one in a billion random IDs have these bytes
-// by chance.
+// the priority. So a search finds the priority in the queue's entries without reading the jobs.
+// Fewer than one in a billion random IDs have these bytes by chance.
 const (
 	priorityMark = "pri"
 	markAt       = 16

@@ -131,7 +131,7 @@ func (p *Producer) code(c *codec) {
 func (s *State) code(c *codec) {
 	s.Settings.code(c)
 	number(c, &s.ID)
-	// Version 0.4.0 would present an unknown ending as Finished, so it gets Abandoned for Lost.
+	// Lost is stored as Abandoned with a flag.
 	ending, isLost := min(s.Ending, Abandoned), s.Ending == Lost
 	number(c, &ending)
 	number(c, &s.Size)

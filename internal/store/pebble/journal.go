@@ -251,7 +251,7 @@ func (j *journal) rotate(db *pebbledb.DB, hot *hotRecords, force bool) error {
 
 // advance writes the end mark, and creates the next journal. It then writes a second end mark,
 // which says that the next journal exists. That mark needs no sync, because its loss only disables
-// a check. Versions before 0.10.0 stop reading at the first mark.
+// a check.
 func (j *journal) advance() error {
 	j.write(true)
 	ended, mark := j.file, encodeRecord(nil, j.number, nil)

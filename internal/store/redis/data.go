@@ -137,7 +137,7 @@ func (d *dataTracker) Created() int64 {
 //
 //   - the version of the data layout
 //   - the time when the data was created
-//   - the random ID that Identity returns; missing in data from the previous release of gopush,
+//   - the random ID that Identity returns; missing in old data,
 //     until a newer node writes it
 //   - an upper bound for the IDs of evicted messages
 //   - the highest message ID that any node may assign

@@ -84,7 +84,6 @@
 // A set of items consists of three Redis keys in one slot, which lua/items.lua describes. So
 // different sets spread over a Redis Cluster, but one set does not. Each write to a set removes
 // some of its expired items, and Redis removes the whole set soon after its last item has expired.
-// Older versions of gopush ignore these Redis keys.
 //
 // # Epochs
 //

@@ -12,9 +12,7 @@ import (
 )
 
 // metaFieldPrefix begins the name of the field that holds a message's Meta. The encoded Meta is the
-// rest of the name, and the value is its size (message.Meta.Size). Nodes of version 0.2.0 and
-// earlier refuse a value that is not a number, but ignore a name that they do not know. So they can
-// read such a message, without its Meta.
+// rest of the name, and the value is its size (message.Meta.Size).
 const metaFieldPrefix = "m"
 
 // parseEntry parses a stream entry, which consists of an ID and the fields that append.lua wrote.

@@ -151,12 +151,7 @@ func idleStatus(ctx context.Context, name string, s store.Source) (store.Status,
 
 // isTargetFree reports whether the target is empty, or has only the data of an interrupted copy.
 func (c *copier) isTargetFree(ctx context.Context) (bool, error) {
-	if mark := c.target.Mark; mark != nil {
-		// Nodes of version 0.3.0 and earlier ignore the mark, but raise the ID limit when they
-		// start.
-		if limit, _ := strconv.ParseInt(string(mark.Value), 10, 64); c.target.IDLimit > limit {
-			return false, fmt.Errorf("%w: an older version of gopush has used it since a copy was interrupted", ErrNotEmpty)
-		}
+	if c.target.Mark != nil {
 		return true, nil
 	}
 	switch err := c.export(ctx, c.to, func(*store.Batch) error { return ErrNotEmpty }); {
@@ -171,7 +166,7 @@ func (c *copier) isTargetFree(ctx context.Context) (bool, error) {
 func (c *copier) copy(ctx context.Context) (Result, error) {
 	bounds := store.Bounds{Since: c.source.Since, IDLimit: max(c.source.IDLimit, c.target.IDLimit)}
 	// The version tells this run from another one that starts meanwhile.
-	mark := store.Item{Set: store.CopyMarkSet, Value: strconv.AppendInt(nil, bounds.IDLimit, 10)}
+	mark := store.Item{Set: store.CopyMarkSet, Value: strconv.AppendInt(nil, bounds.IDLimit, 10)} // 0.12.0 reads the value.
 	if c.target.Mark != nil {
 		mark.Version = c.target.Mark.Version + 1
 		c.Progress(Clearing, Counts{})

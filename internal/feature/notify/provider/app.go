@@ -138,7 +138,7 @@ const serviceRemedy = "Check the app's setting service, and that the app registe
 // another service, because the present service could report it as dead.
 func (a *App) NewRequest(ctx context.Context, n *Notification) (*http.Request, error) {
 	_, err := a.NormalizeToken(n.Token)
-	if errors.Is(err, errMissingToken) { // Version 0.5.0 has stored such tokens.
+	if errors.Is(err, errMissingToken) { // Old data may have such tokens.
 		return nil, unsentError{Answer{Outcome: Gone, Err: err}}
 	}
 	if err != nil {

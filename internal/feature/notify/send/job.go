@@ -53,10 +53,10 @@ type job struct {
 	IsSmall bool `json:"is_small,omitempty"`
 	IsHigh  bool `json:"is_high,omitempty"`
 	// HasMarks means that message.Meta.Wake says which messages of the span should wake a user. It
-	// is false in the stored jobs of clusters that had a node before 0.6.0.
+	// may be false in old jobs.
 	HasMarks bool   `json:"has_marks,omitempty"`
 	Subject  string `json:"subject,omitempty"` // see Notification
-	// Deadline and BurstEnd are those of the Notification. Both are 0 in the jobs of 0.6.0.
+	// Deadline and BurstEnd are those of the Notification. Both are 0 in old jobs.
 	Deadline int64 `json:"due,omitempty"`
 	BurstEnd int64 `json:"burst,omitempty"`
 }

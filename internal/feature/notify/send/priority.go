@@ -7,7 +7,7 @@ import (
 	"gopush/internal/message"
 )
 
-// Jobs and progress items store a priority as flags, because 0.6.0 reads the flags of bulk work.
+// Jobs and progress items store a priority as flags.
 
 func (j *job) setPriority(p message.Priority) {
 	j.IsBulk, j.IsSmall, j.IsHigh = p.IsBulk(), p == message.SmallBulk, p == message.High

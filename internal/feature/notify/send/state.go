@@ -50,7 +50,7 @@ func pauseItem(id devices.ID, fingerprint string, until time.Time) store.Item {
 
 func nameOf(it store.Item) store.ItemName { return store.ItemName{Set: it.Set, Name: it.Name} }
 
-// waiting is the value of a progress item while its job is not done. Data of 0.5.0 lacks it.
+// waiting is the value of a progress item while its job is not done. Old items lack it.
 type waiting struct {
 	Spans   []span `json:"s"` // see job.spans
 	Due     int64  `json:"d"` // of the first attempt, in Unix milliseconds

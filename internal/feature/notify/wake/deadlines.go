@@ -75,8 +75,7 @@ func deadlineItem(due time.Time, priority message.Priority, misses int, deadline
 
 // The name of an item is its time and a random number, and its length shows the priority. With the
 // normal priority, it has plainNameBytes bytes. A campaign appends "c", and small bulk work appends
-// "b". With a high priority, the name is one byte shorter, because a leader of 0.6.0 treats every
-// longer name as bulk work.
+// "b". With a high priority, the name is one byte shorter.
 const plainNameBytes = 16
 
 // priorityOf returns the priority of the deadlines in an item.

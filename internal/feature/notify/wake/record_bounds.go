@@ -13,7 +13,7 @@ import (
 // A wake-up of a large audience has many records, and their names do not show which users they
 // have. So each large record has a second, small item of the same name, its bounds, with the first
 // and the last of its users. A search for users skips the records whose bounds exclude them. It
-// reads every record without bounds, so these items may be missing, as in data of 0.6.0.
+// reads every record without bounds, so these items may be missing.
 
 const (
 	minBoundedUsers = 64

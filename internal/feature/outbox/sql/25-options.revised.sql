@@ -1,7 +1,6 @@
 -- The functions in this file queue rows with options for which the table has no columns. The column
--- "tags" then holds an array with one object of options. The function push accepts no such tags,
--- and a node of version 0.4.0 rejects the row instead of pushing it without its options. A priority
--- is in a second object, which a node of 0.6.0 ignores.
+-- "tags" then holds an array with one object of options. The function push accepts no such tags.
+-- A priority is in a second object.
 --
 -- The functions with a priority are overloads, because grants name the released signatures. Their
 -- key has the following type, and PostgreSQL prefers text to it. So a call without a priority is

@@ -54,7 +54,7 @@ local record = {
   groups = 0, -- number of groups
   early = false, -- whether X may have members
   -- whether the key is a stream in the sense of store.Info.IsStream. X is then empty, and the text has
-  -- the value 2 in the place of "early", which older versions of gopush read as false.
+  -- the value 2 in the place of "early".
   whole = false,
   sd = 0, -- time when S and X expire in Redis
   rd = 0, -- time when R, G and C expire in Redis

@@ -6,7 +6,7 @@
 -- Reply: 1 if the entry was removed, otherwise 0.
 
 if redis.call('HLEN', KEYS[1]) ~= 1 then return 0 end
--- Some older nodes confirm no servers, but every node raises its limit before it stores a message.
+-- Every node raises its limit before it stores a message.
 for _, limit in ipairs(redis.call('HVALS', KEYS[2])) do
   if limit > ARGV[2] then return 0 end
 end
