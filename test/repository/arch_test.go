@@ -123,6 +123,38 @@ func TestImportsFollowTheRulesOfTheGroups(t *testing.T) {
 	}
 }
 
+// core lists the folders that a Comet server needs. See "The core" in docs/design.md.
+const core = `protocol/gopushcluster access/auth access/jwtkey gateway cluster channel store
+	message namespace peers wire base`
+
+func TestCoreImportsNoFeature(t *testing.T) {
+	t.Parallel()
+	example := pkg{path: "examples/comet"}
+	files, _ := filepath.Glob(example.path + "/*.go") // The pattern is valid.
+	for _, file := range files {
+		parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ImportsOnly)
+		if err != nil {
+			t.Fatal(err)
+		}
+		example.add(parsed)
+	}
+	if len(example.imports) == 0 {
+		t.Fatalf("found no imports in %s", example.path)
+	}
+
+	for _, p := range append([]pkg{example}, packages(t)...) {
+		isForTests := strings.HasSuffix(p.path, "test") // such as storetest
+		if isForTests || p.path != example.path && !isBelow(short(p.path), core) {
+			continue
+		}
+		for _, imported := range p.imports {
+			if !isBelow(short(imported), core) {
+				t.Errorf("%s imports %s, which is not in the core; declare an interface with the methods that it needs", p.path, imported)
+			}
+		}
+	}
+}
+
 // onlyNamedBy lists the names through which code could give a client access by itself, and the
 // files and folders that may use them. A name that begins with a dot is any field or method.
 var onlyNamedBy = map[string]string{
