@@ -11,36 +11,36 @@ RELEASE ?= $(firstword $(RELEASES))
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
 
-measure: build bin/floor ## Run the main loads of "gopush bench" on a single node (about 10 minutes)
-	bin/gopush bench broadcast --runs 5 --subject floor,gopush --protocol tcp,ws
-	bin/gopush bench unicast --runs 5
-	bin/gopush bench unicast --runs 5 -n 64 -p 64 --expire 3600
-	bin/gopush bench mixed
-	bin/gopush bench resume
-	bin/gopush bench connect --subject floor,gopush --protocol tcp,ws
-	bin/gopush bench idle --protocol tcp,ws
+measure: build bin/gopush-bench bin/floor ## Run the main loads of gopush-bench on a single node (about 10 minutes)
+	bin/gopush-bench broadcast --runs 5 --subject floor,gopush --protocol tcp,ws
+	bin/gopush-bench unicast --runs 5
+	bin/gopush-bench unicast --runs 5 -n 64 -p 64 --expire 3600
+	bin/gopush-bench mixed
+	bin/gopush-bench resume
+	bin/gopush-bench connect --subject floor,gopush --protocol tcp,ws
+	bin/gopush-bench idle --protocol tcp,ws
 
 USERS ?= 10000
 grow: build bin/appload ## Measure the app of "gopush init" on each store, with USERS users (default 10000; about 3 minutes) and with a tenth of them
 	bin/appload -in-flight 32 $(ARGS) grow:$(USERS)
 
-bench-peers: build bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 50 minutes); ONLY=REGEXP selects loads
+bench-peers: build bin/gopush-bench bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 50 minutes); ONLY=REGEXP selects loads
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' run
 
-bench-redis: build bin/peers ## Run only the part of bench-peers that compares Redis commands with redis-server (about 3 minutes)
+bench-redis: build bin/gopush-bench bin/peers ## Run only the part of bench-peers that compares Redis commands with redis-server (about 3 minutes)
 	bin/peers -runs $(RUNS) -only '^redis-' run
 
-bench-cluster: build bin/peers ## Run only the cluster part of bench-peers (about 4 minutes)
+bench-cluster: build bin/gopush-bench bin/peers ## Run only the cluster part of bench-peers (about 4 minutes)
 	bin/peers -runs $(RUNS) -only '^cluster-' run
 
-bench-keys: build bin/centrifuge bin/peers ## Run only the part of bench-peers with many keys in Redis or PostgreSQL (about 5 minutes)
+bench-keys: build bin/gopush-bench bin/centrifuge bin/peers ## Run only the part of bench-peers with many keys in Redis or PostgreSQL (about 5 minutes)
 	bin/peers -runs $(RUNS) -only '^keys-' run
 
 bench-crowd: build bin/crowd bin/peers ## Run only the part of bench-peers with private messages during broadcasts and storms of connections (about 3 minutes)
 	bin/peers -runs $(RUNS) -only '^crowd-' run
 
 bench-release: RUNS = 5
-bench-release: build bin/gopush-release bin/peers ## Compare the main loads with the last release, or with RELEASE=COMMIT, and fail if one has become slower (about 3 minutes); ONLY=REGEXP selects loads
+bench-release: build bin/gopush-bench bin/gopush-release bin/peers ## Compare the main loads with the last release, or with RELEASE=COMMIT, and fail if one has become slower (about 3 minutes); ONLY=REGEXP selects loads
 	@echo "Comparing the working tree with $(RELEASE): $$(bin/gopush-release --version)"
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' release bin/gopush-release
 
@@ -70,6 +70,9 @@ bench-render: bin/peers ## Write the tables and plots of the benchmarks from ben
 
 peers-deps: bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy ## Install the servers that bench-peers compares with a node
 	@sh tools/deps.sh peers
+
+bin/gopush-bench: FORCE
+	$(GO) build -o $@ ./bench/cmd/gopush-bench
 
 bin/crowd: FORCE
 	$(GO) -C tools build -o ../$@ ./crowd

@@ -2,10 +2,10 @@
 # Takes the screenshots of the console from a running node:
 #
 #   screenshot.sh guides     docs/operate/console-try.png and console-why.png, in a few seconds
-#   screenshot.sh overview   docs/operate/console.png, under a changing load from "gopush bench"
+#   screenshot.sh overview   docs/operate/console.png, under a changing load from gopush-bench
 #
-# It needs bin/gopush, chromium, chromedriver and pngquant. The overview takes 15 minutes, the period
-# that its charts show. For a quick trial, set PHASE to a few seconds.
+# It needs bin/gopush, bin/gopush-bench, chromium, chromedriver and pngquant. The overview takes 15
+# minutes, the period that its charts show. For a quick trial, set PHASE to a few seconds.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -33,7 +33,7 @@ admin=$(awk '$1 == "admin" { print $2 }' "$temp/log")
 
 # start_load CONNECTIONS RATE SECONDS pushes stored messages while clients disconnect and resume.
 start_load() {
-	"$temp/gopush" bench mixed --server "$public" --admin "$admin" --pid $node --runs 1 \
+	bin/gopush-bench mixed --server "$public" --admin "$admin" --pid $node --runs 1 \
 		--protocol ws --connections "$1" --rate "$2" --messages $(($2 * $3)) --churn 10 &
 	load=$!
 }

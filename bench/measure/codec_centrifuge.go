@@ -99,7 +99,7 @@ func (d *centrifuge) parseLine(line []byte) error {
 		_, body, _ := bytes.Cut(line, []byte(`","`))
 		publication, found := bytes.CutPrefix(body, []byte(`pub":`))
 		if !found {
-			return d.parseNotice(body, line)
+			return fmt.Errorf("%w: %.200q", errMessage, line)
 		}
 		_, err := d.parsePublication(publication)
 		return err
@@ -111,22 +111,6 @@ func (d *centrifuge) parseLine(line []byte) error {
 		return d.parseRecovered(line)
 	default:
 		return fmt.Errorf("subscription refused with %.200q", line)
-	}
-	return nil
-}
-
-// parseNotice parses a join or a leave. The body is the part of the line that follows the key. The
-// join of a client whose info is a payload counts as a message; see MeasureJoins.
-func (d *centrifuge) parseNotice(body, line []byte) error {
-	const info = `"conn_info":`
-	switch _, payload, hasInfo := bytes.Cut(body, []byte(info)); {
-	case bytes.HasPrefix(body, []byte(`leave":`)):
-	case !bytes.HasPrefix(body, []byte(`join":`)):
-		return fmt.Errorf("%w: %.200q", errMessage, line)
-	case hasInfo:
-		d.items = append(d.items, item{kind: itemMessage, payload: bytes.TrimRight(payload, "}")})
-	default:
-		d.items = append(d.items, item{kind: itemJoin})
 	}
 	return nil
 }

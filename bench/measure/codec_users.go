@@ -20,7 +20,7 @@ const (
 
 // HasUsers reports whether each subscriber of the protocol has a JWT that names a user.
 func (p Protocol) HasUsers() bool {
-	return p == Presence || p == PresenceTLS || p == Joins || p == Devices
+	return p == Presence || p == PresenceTLS || p == Devices
 }
 
 // userSettings returns the flags that a node needs for a protocol with credentials.
@@ -47,14 +47,11 @@ func protocolOf(s subject) Protocol {
 
 func userName(number int) string { return "user-" + strconv.Itoa(number) }
 
-// signJWT returns a connection token that is valid for an hour. The info is JSON, or nil.
-func signJWT(user string, info []byte) string {
+// signJWT returns a connection token that is valid for an hour.
+func signJWT(user string) string {
 	encode, now := base64.RawURLEncoding.EncodeToString, time.Now().Unix()
-	claims := fmt.Appendf(nil, `{"sub":%q,"iat":%d,"exp":%d`, user, now, now+3600)
-	if info != nil {
-		claims = fmt.Appendf(claims, `,"info":%s`, info)
-	}
-	signed := encode([]byte(`{"alg":"HS256","typ":"JWT"}`)) + "." + encode(append(claims, '}'))
+	claims := fmt.Appendf(nil, `{"sub":%q,"iat":%d,"exp":%d}`, user, now, now+3600)
+	signed := encode([]byte(`{"alg":"HS256","typ":"JWT"}`)) + "." + encode(claims)
 	mac := hmac.New(sha256.New, []byte(jwtSecret))
 	mac.Write([]byte(signed))
 	return signed + "." + encode(mac.Sum(nil))
@@ -64,10 +61,7 @@ func signJWT(user string, info []byte) string {
 func newUserClient(host string, p Protocol) *centrifuge {
 	d := newCentrifuge(host)
 	d.hasUsers = true
-	switch p {
-	case Joins:
-		d.options = `,"join_leave":true`
-	case Devices:
+	if p == Devices {
 		d.options = `,"data":{"device":"phone"}`
 	}
 	return d

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,7 +26,7 @@ func Copy(ctx context.Context, cfg CopyConfig) (*CopyReport, error) {
 		return nil, err
 	}
 	defer server.stop()
-	c := &copyRun{growRun{GrowConfig: GrowConfig{Config: cfg.Config, PerKey: cfg.PerKey, Size: cfg.Size}, dir: dir}, db}
+	c := &copyRun{CopyConfig: cfg, dir: dir, db: db}
 	report := &CopyReport{PerKey: cfg.PerKey, Size: cfg.Size}
 	for i, keys := range cfg.Keys {
 		step, err := c.measure(ctx, keys)
@@ -43,8 +44,10 @@ func Copy(ctx context.Context, cfg CopyConfig) (*CopyReport, error) {
 
 // copyRun is a growing store, and the database to which it is copied.
 type copyRun struct {
-	growRun
-	db *database
+	CopyConfig
+	dir    string
+	db     *database
+	filled int // number of keys in the store
 }
 
 func (c *copyRun) measure(ctx context.Context, keys int) (step CopyStep, err error) {
@@ -74,12 +77,60 @@ func (c *copyRun) measure(ctx context.Context, keys int) (step CopyStep, err err
 // prepare fills the source up to the given number of keys, empties the target, and writes the two
 // configuration files.
 func (c *copyRun) prepare(ctx context.Context, keys int) error {
-	if err := c.start(ctx); err != nil {
+	const free = "127.0.0.1:0"
+	node, err := start(ctx, "ops", c.Binary, "serve", "--public", free, "--admin", free, "--ops", free,
+		"--data", filepath.Join(c.dir, "data"), "--log-level", "warn", "--store-timeout", "1m", "--max-stored-per-key", "1000000")
+	if err != nil {
 		return err
 	}
-	err := c.fill(ctx, &GrowStep{Keys: keys})
-	c.node.stop()
+
+	const publishers = 8
+	added := keys - c.filled
+	err = runTogether(ctx, publishers, func(ctx context.Context, i int) error {
+		return c.fill(ctx, node.Admin, c.filled+added*i/publishers, c.filled+added*(i+1)/publishers)
+	})
+	c.filled = keys
+	node.stop()
+
 	return errors.Join(err, c.db.exec(ctx, "DROP SCHEMA IF EXISTS gopush CASCADE"), c.db.settle(ctx),
 		os.WriteFile(filepath.Join(c.dir, "old.toml"), fmt.Appendf(nil, "data = %q\n", filepath.Join(c.dir, "data")), 0o600),
 		os.WriteFile(filepath.Join(c.dir, "new.toml"), fmt.Appendf(nil, "store = 'postgres'\npostgres.url = %q\n", c.db.url), 0o600))
+}
+
+// fill pushes the messages of the keys with the numbers first to end-1, for one batch of keys after
+// the other.
+func (c *copyRun) fill(ctx context.Context, admin string, first, end int) error {
+	const batchSize = 64
+	p, err := newPublisher(admin, streamWriter{}, batchSize)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	defer context.AfterFunc(ctx, p.close)()
+
+	random := rand.NewChaCha8([32]byte{byte(first)})
+	for ; first < end; first += batchSize {
+		var batch []push
+		for key := first; key < min(first+batchSize, end); key++ {
+			batch = append(batch, push{fmt.Sprintf("user%07d", key), newPayload(c.Size)})
+		}
+		for range c.PerKey {
+			for i := range batch {
+				randomize(batch[i].payload, random)
+			}
+			if err := p.push(batch); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// randomize puts random letters into a payload, so that a store cannot compress it to nothing.
+func randomize(payload []byte, random *rand.ChaCha8) {
+	letters := payload[paddingOffset : len(payload)-1]
+	random.Read(letters)
+	for i, b := range letters {
+		letters[i] = 'a' + b&15
+	}
 }

@@ -125,18 +125,17 @@ func (d *database) settle(ctx context.Context) error {
 	return d.exec(ctx, "CHECKPOINT")
 }
 
-// countMessages compares the number of stored messages of each key with the expected number. It
-// ignores messages that expire within a minute, because only measureExpiry pushes such messages.
+// countMessages compares the number of stored messages of each key with the expected number.
 func (d *database) countMessages(ctx context.Context, keys []stream) (tally Tally, err error) {
 	const query = `
 		SELECT k.key, m.n FROM gopush.keys k
-		JOIN (SELECT key_id, count(*) AS n FROM gopush.messages WHERE expires > $1 GROUP BY key_id) m
+		JOIN (SELECT key_id, count(*) AS n FROM gopush.messages GROUP BY key_id) m
 		ON m.key_id = k.id`
 	found := make(map[string]int, len(keys))
 	err = d.withConn(ctx, func(conn *pgx.Conn) error {
 		var key []byte
 		var n int
-		rows, _ := conn.Query(ctx, query, time.Now().Add(time.Minute).UnixMilli()) // ForEachRow returns the error.
+		rows, _ := conn.Query(ctx, query) // ForEachRow returns the error.
 		_, err := pgx.ForEachRow(rows, []any{&key, &n}, func() error {
 			found[string(key)] = n
 			return nil

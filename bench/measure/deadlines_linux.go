@@ -36,7 +36,7 @@ func (cfg *DeadlinesConfig) run(ctx context.Context, s subject) (run FigureRun, 
 	if err != nil {
 		return run, err
 	}
-	if err := t.acknowledge(ctx, ids, 1); err != nil {
+	if err := t.acknowledge(ctx, ids); err != nil {
 		return run, err
 	}
 	d := deadlinesRun{trial: t, keys: cfg.Keys, due: time.Now().Add(cfg.Lead)}
@@ -161,4 +161,25 @@ func (e *wakeEventJSON) record(waiting map[string]string, tally *Tally) error {
 	}
 	delete(waiting, e.Key)
 	return nil
+}
+
+// pushFirstMessages stores a message in each of n keys, and returns the IDs of the messages.
+func (t *trial) pushFirstMessages(ctx context.Context, n int) (ids []string, err error) {
+	ids = make([]string, n)
+	err = requestEach(ctx, t.server.Admin, 0, n, func(conn *publisher, i int) (err error) {
+		ids[i], err = conn.postPush("/v1/push/"+t.coordinator.plan.keyOf(i), newPayload(MinPayload))
+		return err
+	})
+	return ids, err
+}
+
+// acknowledge lets a device of user i acknowledge message ids[i] in key i.
+func (t *trial) acknowledge(ctx context.Context, ids []string) error {
+	return requestEach(ctx, t.server.Public, 0, len(ids), func(conn *publisher, i int) error {
+		query := "?id=" + ids[i] + "&device=phone&token=" + signJWT(userName(i))
+		if _, err := conn.post("/v1/ack/"+t.coordinator.plan.keyOf(i)+query, nil); err != nil {
+			return fmt.Errorf("acknowledge: %w", err)
+		}
+		return nil
+	})
 }

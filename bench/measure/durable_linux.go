@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"time"
-
-	"gopush/internal/base/sleep"
 )
 
 // Durable measures servers of Durable Streams under one load. The report is also returned if the
@@ -33,13 +31,8 @@ type durableMeasure func(context.Context, *durableServer) (FigureRun, error)
 
 // describe returns the title of the load and the function that measures it.
 func (cfg *DurableConfig) describe() (title string, measure durableMeasure) {
-	switch cfg.Load {
-	case Answers:
-		return fmt.Sprintf("%d answers at %d chunks a second, each with a live reader", cfg.Streams, cfg.Rate), cfg.measureWriters
-	case ReadClosed:
+	if cfg.Load == ReadClosed {
 		return fmt.Sprintf("reading closed streams of %d and of %d chunks from the start", cfg.Chunks, 10*cfg.Chunks), cfg.measureReads
-	case IdleReaders:
-		return fmt.Sprintf("%d idle live readers, each on its own stream", cfg.Streams), cfg.measureIdle
 	}
 	return fmt.Sprintf("appends of %d bytes to %d streams, each with a live reader", chunkSize, cfg.Streams), cfg.measureWriters
 }
@@ -55,21 +48,17 @@ func (cfg *DurableConfig) run(ctx context.Context, name string, measure durableM
 	return run, err
 }
 
-// measureWriters measures the loads Appends and Answers. A run ends when the last chunk has
-// arrived.
+// measureWriters measures the load Appends. A run ends when the last chunk has arrived.
 func (cfg *DurableConfig) measureWriters(ctx context.Context, s *durableServer) (run FigureRun, err error) {
 	readers, err := s.newLiveReaders(ctx, cfg.Streams)
 	if err != nil {
 		return run, err
 	}
 	defer readers.close()
-	if err := readers.connect(0, cfg.Streams); err != nil {
+	if err := readers.connect(); err != nil {
 		return run, err
 	}
 	w := &durableWriters{readers: readers, sent: make([]int64, cfg.Streams), conns: make([]*httpConn, cfg.Streams)}
-	if cfg.Load == Answers {
-		w.interval = time.Second / time.Duration(cfg.Rate)
-	}
 	if _, err := w.measure(cfg.Duration / 5); err != nil {
 		return run, err
 	}
@@ -88,23 +77,15 @@ func (cfg *DurableConfig) measureWriters(ctx context.Context, s *durableServer) 
 		{"latency_p50_ms", "latency p50 ms", "%.1f", latency.P50 / 1000},
 		{"latency_p99_ms", "p99", "%.1f", latency.P99 / 1000},
 	}
-	if cfg.Load == Answers {
-		due := float64(cfg.Streams * w.chunksDue(cfg.Duration))
-		run.Figures = append(run.Figures, figure{"within_50_ms_percent", "% within 50 ms", "%.2f", divide(100*float64(readers.inTime), due)})
-	}
 	return run, nil
 }
 
 // durableWriters has one writer for each stream.
 type durableWriters struct {
-	readers  *liveReaders
-	conns    []*httpConn
-	sent     []int64       // acknowledged chunks, by stream
-	interval time.Duration // time between two chunks of a stream; 0 means no pause
+	readers *liveReaders
+	conns   []*httpConn
+	sent    []int64 // acknowledged chunks, by stream
 }
-
-// chunksDue returns how many chunks each writer with an interval must send in the given time.
-func (w *durableWriters) chunksDue(d time.Duration) int { return int(d / w.interval) }
 
 // measure returns what writeFor costs the server. The writers get new connections first, because
 // a server may close connections that have been idle.
@@ -121,9 +102,9 @@ func (w *durableWriters) measure(d time.Duration) (cost Cost, err error) {
 
 // writeFor lets all writers append for the given time, and waits until the chunks have arrived.
 func (w *durableWriters) writeFor(d time.Duration) error {
-	start := w.readers.clock.now()
+	end := w.readers.clock.now() + d
 	err := runTogether(w.readers.ctx, len(w.conns), func(ctx context.Context, stream int) error {
-		return w.write(ctx, stream, start, d)
+		return w.write(ctx, stream, end)
 	})
 	if err != nil {
 		return err
@@ -131,20 +112,11 @@ func (w *durableWriters) writeFor(d time.Duration) error {
 	return w.readers.await(w.sent)
 }
 
-// write appends to one stream. With an interval, the writers are spread evenly over the interval,
-// and a writer goes on after the end until its last chunk could no longer arrive in time.
-func (w *durableWriters) write(ctx context.Context, stream int, start, d time.Duration) error {
-	clock, path, end := w.readers.clock, w.readers.server.appendPath(stream), start+d
-	if w.interval > 0 {
-		start, end = start+w.interval*time.Duration(stream)/time.Duration(len(w.conns)), end+latencyLimit
-	}
-	for i := 0; ctx.Err() == nil && clock.now() < end && (w.interval == 0 || i < w.chunksDue(d)); i++ {
-		due := clock.now()
-		if w.interval > 0 {
-			due = start + time.Duration(i)*w.interval
-			sleep.For(ctx, due-clock.now())
-		}
-		chunk := newChunk(stream, w.sent[stream]+1, due)
+// write appends to one stream until the clock has reached end.
+func (w *durableWriters) write(ctx context.Context, stream int, end time.Duration) error {
+	clock, path := w.readers.clock, w.readers.server.appendPath(stream)
+	for ctx.Err() == nil && clock.now() < end {
+		chunk := newChunk(stream, w.sent[stream]+1, clock.now())
 		if err := w.conns[stream].write(http.MethodPost, path, "", chunk[:]); err != nil {
 			return err
 		}
@@ -214,38 +186,4 @@ func (s *durableServer) timeReads(ctx context.Context, stream, chunks int, tally
 		tracker.countLost(int64(chunks), tally)
 	}
 	return times, nil
-}
-
-// measureIdle measures the load IdleReaders, as the slope between a tenth and all of the readers.
-// At the end, each reader receives a chunk, which proves that it was waiting.
-func (cfg *DurableConfig) measureIdle(ctx context.Context, s *durableServer) (run FigureRun, err error) {
-	readers, err := s.newLiveReaders(ctx, cfg.Streams)
-	if err != nil {
-		return run, err
-	}
-	defer readers.close()
-	steps, rss, connected := []int{max(1, cfg.Streams/10), cfg.Streams}, make([]int64, 2), 0
-	for i, n := range steps {
-		if err := readers.connect(connected, n); err != nil {
-			return run, err
-		}
-		connected = n
-		if rss[i], err = (&IdleConfig{StableFor: cfg.Duration}).stableRSS(readers.ctx, &s.server.Target); err != nil {
-			return run, err
-		}
-	}
-	sent := make([]int64, cfg.Streams)
-	err = s.writeEach(readers.ctx, cfg.Streams, func(c *httpConn, i int) error {
-		sent[i]++
-		chunk := newChunk(i, 1, readers.clock.now())
-		return c.write(http.MethodPost, s.appendPath(i), "", chunk[:])
-	})
-	if err == nil {
-		err = readers.await(sent)
-	}
-	return FigureRun{Tally: readers.finish(sent), Figures: figures{
-		{"bytes_per_reader", "bytes/reader", "%.0f", slope(steps, rss)},
-		{"first_mib", fmt.Sprintf("MiB with %d", steps[0]), "%.1f", float64(rss[0]) / (1 << 20)},
-		{"last_mib", fmt.Sprintf("with %d", steps[1]), "%.1f", float64(rss[1]) / (1 << 20)},
-	}}, err
 }

@@ -28,11 +28,7 @@ type liveReaders struct {
 	trackers []sequenceTracker // by stream
 	tally    Tally
 	latency  *hdrhistogram.Histogram
-	inTime   int // chunks that arrived within latencyLimit
 }
-
-// latencyLimit is the time after which a chunk counts as late.
-const latencyLimit = 50 * time.Millisecond
 
 // newLiveReaders creates streams that have no readers yet. The caller must call close.
 func (s *durableServer) newLiveReaders(ctx context.Context, streams int) (r *liveReaders, err error) {
@@ -52,10 +48,9 @@ func (r *liveReaders) close() {
 	r.running.Wait()
 }
 
-// connect starts the readers of the streams from first to end-1, and waits until the server has
-// answered each of them.
-func (r *liveReaders) connect(first, end int) error {
-	for i := first; i < end && r.ctx.Err() == nil; i++ {
+// connect starts the readers, and waits until the server has answered each of them.
+func (r *liveReaders) connect() error {
+	for i := 0; i < len(r.trackers) && r.ctx.Err() == nil; i++ {
 		answered := make(chan struct{})
 		r.running.Go(func() { r.stop(r.follow(i, sync.OnceFunc(func() { close(answered) }))) })
 		select {
@@ -111,9 +106,6 @@ func (r *liveReaders) record(m receivedMessage) {
 		return
 	}
 	recordDuration(r.latency, latency)
-	if latency <= latencyLimit {
-		r.inTime++
-	}
 	r.received.Add(1)
 }
 
@@ -122,7 +114,6 @@ func (r *liveReaders) resetLatency() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.latency.Reset()
-	r.inTime = 0
 }
 
 // await waits until each stream has delivered as many chunks as were sent to it. If no chunk

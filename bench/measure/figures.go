@@ -8,35 +8,6 @@ import (
 	"time"
 )
 
-// JoinsConfig configures MeasureJoins. The subjects must use the protocol Joins.
-type JoinsConfig struct {
-	Config
-	Members int // subscribers who are in the room before the measurement
-	Joins   int // clients who join during the measurement
-	Window  int // maximum number of joins that have not reached all members yet
-}
-
-// RejoinConfig configures Rejoin. The subjects must be gopush with the protocol Joins.
-type RejoinConfig struct {
-	Config
-	Members int
-}
-
-// OnlineConfig configures Online. The subjects must be gopush with the protocol Presence.
-type OnlineConfig struct {
-	Config
-	Users   int // users, each with one connection; every query asks for all of them
-	Queries int // queries while the users are online, and again while they are offline
-}
-
-// PositionsConfig configures Positions. The subjects must be gopush with the protocol Devices.
-type PositionsConfig struct {
-	Config
-	Users     int           // users, each with a key
-	Devices   int           // devices of each user
-	StableFor time.Duration // see IdleConfig
-}
-
 // DeadlinesConfig configures Deadlines. The subjects must be gopush with the protocol Devices.
 type DeadlinesConfig struct {
 	Config

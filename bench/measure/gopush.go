@@ -66,7 +66,7 @@ func (g *gopush) subscriberCodec(t *Target) subscriberCodec {
 		return newWebSocketSubscriber(t.Public)
 	case Events, Lines:
 		return &httpStreamSubscriber{host: t.Public, events: g.protocol == Events}
-	case Centrifuge, Presence, PresenceTLS, Joins, Devices, Deltas, Filters:
+	case Centrifuge, Presence, PresenceTLS, Devices, Deltas, Filters:
 		return newCentrifugeFor(t.Public, g.protocol)
 	case Pusher:
 		return newPusherSubscriber(t.Public)

@@ -25,9 +25,6 @@ type LoadConfig struct {
 	Rate        float64
 	Churn       float64       // connections per second that disconnect and later resume; 0 means none
 	OfflineTime time.Duration // how long those connections stay offline
-	// Stalled is how many of the connections subscribe but never read. Each run is made first
-	// without and then with stalled connections. This requires Shared and a gopush node.
-	Stalled int
 }
 
 // LoadReport is what Load measured.
@@ -44,7 +41,6 @@ type LoadReport struct {
 	Rate        float64   `json:"rate,omitempty"`
 	Churn       float64   `json:"churn,omitempty"`
 	AwaySeconds float64   `json:"away_s,omitempty"`
-	Stalled     int       `json:"stalled,omitempty"`
 	Runs        []LoadRun `json:"runs"`
 	Tally       Tally     `json:"tally"`     // sum of the Tally of all runs
 	ReadBack    Tally     `json:"read_back"` // sum of the ReadBack of all runs
@@ -100,7 +96,7 @@ func (cfg *LoadConfig) report(runs []LoadRun) *LoadReport {
 	r := &LoadReport{
 		Connections: cfg.Connections, Keys: cfg.keyCount(), Publishers: cfg.Publishers, Pipelined: cfg.Pipelined,
 		Batch: cfg.Batch, Messages: cfg.Messages, Size: cfg.Size, Expire: cfg.Expire, Window: cfg.Window,
-		Rate: cfg.Rate, Churn: cfg.Churn, AwaySeconds: cfg.OfflineTime.Seconds(), Stalled: cfg.Stalled,
+		Rate: cfg.Rate, Churn: cfg.Churn, AwaySeconds: cfg.OfflineTime.Seconds(),
 		Runs: runs,
 	}
 	setBaselineRatios(runs)
@@ -131,31 +127,10 @@ func (r *LoadReport) WriteTable(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	r.writeChange(w)
 	if err := writeTally(w, "at the subscribers", r.Tally); err != nil || r.ReadBack == (Tally{}) {
 		return err
 	}
 	return writeTally(w, "read back from the store", r.ReadBack)
-}
-
-// writeChange writes how stalled connections change the p99 latency of the other connections. It
-// compares the medians of the runs.
-func (r *LoadReport) writeChange(w io.Writer) {
-	if r.Stalled == 0 {
-		return
-	}
-	var without, withStalled []float64
-	for i, run := range r.Runs { // Runs without and with stalled connections alternate.
-		if i%2 == 0 {
-			without = append(without, run.Latency.P99)
-		} else {
-			withStalled = append(withStalled, run.Latency.P99)
-		}
-	}
-	slices.Sort(without)
-	slices.Sort(withStalled)
-	a, b := without[len(without)/2], withStalled[len(withStalled)/2]
-	fmt.Fprintf(w, "p99 of the others: %.0f µs without, %.0f µs beside %s: %+.1f %%\n", a, b, plural(r.Stalled, "stalled connection"), 100*(b-a)/a)
 }
 
 // title returns a description such as "2000 connections on one key, 1 publisher, 200 messages of

@@ -12,11 +12,7 @@ import (
 // turn, and stored messages are read back after each run. The report is also returned if the error
 // wraps ErrFailed.
 func Load(ctx context.Context, cfg LoadConfig) (*LoadReport, error) {
-	measure := func(ctx context.Context) ([]LoadRun, error) { return measureInTurn(ctx, &cfg.Config, cfg.run) }
-	if cfg.Stalled > 0 {
-		measure = cfg.compareWithStalled
-	}
-	runs, err := measure(ctx)
+	runs, err := measureInTurn(ctx, &cfg.Config, cfg.run)
 	if err != nil {
 		return nil, err
 	}
@@ -30,29 +26,14 @@ func (cfg *LoadConfig) run(ctx context.Context, s subject, runName string) (run 
 		return run, err
 	}
 	defer t.finish(ctx, &err)
-	if cfg.Stalled > 0 {
-		closeStalled, err := t.stall(ctx, cfg.Stalled)
-		if err != nil {
-			return run, err
-		}
-		defer closeStalled()
-	}
 	t.coordinator.progress = func(r report) { cfg.progress(cfg.progressLine(runName, r)) }
 	if err := t.coordinator.grow(ctx, cfg.Connections, 0); err != nil {
 		return run, err
 	}
 	l := loadRun{cfg: cfg, trial: t}
 	run, err = l.measure(ctx)
-	if cfg.Stalled > 0 {
-		run.Subject += fmt.Sprintf(" beside %d stalled", cfg.Stalled)
-	}
 	if err != nil || cfg.Expire == 0 {
 		return run, err
-	}
-	if protocolOf(s) == Devices && run.Tally.Err() == nil {
-		if err := t.awaitReceipts(ctx); err != nil {
-			return run, err
-		}
 	}
 	run.ReadBack, err = l.readBack(ctx)
 	return run, err

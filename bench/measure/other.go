@@ -28,27 +28,12 @@ func Stored(context.Context, StoreConfig) (*StoreReport, error) { return nil, er
 // Keys measures stored pushes to many keys. On this system it returns an error.
 func Keys(context.Context, KeysConfig) (*KeysReport, error) { return nil, errUnsupportedOS }
 
-// Postgres measures a growing store in PostgreSQL. On this system it returns an error.
-func Postgres(context.Context, PostgresConfig) (*StageReport, error) { return nil, errUnsupportedOS }
-
 // Outbox measures pushes from SQL. On this system it returns an error.
 func Outbox(context.Context, OutboxConfig) (*StageReport, error) { return nil, errUnsupportedOS }
 
 // Failover measures how a cluster recovers from the loss of a node. On this system it returns an
 // error.
 func Failover(context.Context, FailoverConfig) (*FailoverReport, error) { return nil, errUnsupportedOS }
-
-// MeasureJoins measures the delivery of joins. On this system it returns an error.
-func MeasureJoins(context.Context, JoinsConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
-
-// Rejoin measures members who reconnect. On this system it returns an error.
-func Rejoin(context.Context, RejoinConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
-
-// Online measures queries of the online status. On this system it returns an error.
-func Online(context.Context, OnlineConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
-
-// Positions measures the memory for positions. On this system it returns an error.
-func Positions(context.Context, PositionsConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
 
 // Deadlines measures wake-ups. On this system it returns an error.
 func Deadlines(context.Context, DeadlinesConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
@@ -58,6 +43,3 @@ func Room(context.Context, RoomConfig) (*FigureReport, error) { return nil, errU
 
 // RunWorker runs a worker for a measurement. On this system it returns an error.
 func RunWorker(context.Context, io.Reader, io.Writer) error { return errUnsupportedOS }
-
-// Grow measures a growing store. On this system it returns an error.
-func Grow(context.Context, GrowConfig) (*GrowReport, error) { return nil, errUnsupportedOS }

@@ -12,7 +12,7 @@ import (
 // centrifugeServer is the server in tools/centrifuge. It is built on the library that defines the
 // Centrifuge protocol.
 type centrifugeServer struct {
-	protocol Protocol // Presence, PresenceTLS, Joins, Deltas or Filters; empty for plain clients
+	protocol Protocol // Presence, PresenceTLS, Deltas or Filters; empty for plain clients
 }
 
 func (s centrifugeServer) name() string { return strings.TrimSpace("centrifuge " + string(s.protocol)) }

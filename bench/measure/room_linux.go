@@ -106,7 +106,7 @@ func (t *trial) fillRoom(ctx context.Context, service *pushService, members int)
 		path = "/v1/phones"
 	}
 	err = requestEach(ctx, t.server.Public, 0, members, func(conn *publisher, i int) error {
-		token := signJWT(fmt.Sprintf("%036d", i), nil) // The user ID is as long as a UUID.
+		token := signJWT(fmt.Sprintf("%036d", i)) // The user ID is as long as a UUID.
 		if _, err := conn.post("/v1/ack/"+roomKey+"?device=phone&id="+id+"&token="+token, nil); err != nil {
 			return fmt.Errorf("acknowledge: %w", err)
 		}

@@ -7,18 +7,6 @@ import (
 	"time"
 )
 
-// PostgresConfig configures the measurement [Postgres]. The embedded KeysConfig sets the number of
-// keys in the full store, and describes the pushes that are measured.
-type PostgresConfig struct {
-	KeysConfig
-	PerKey      int           // least number of messages per key
-	Transaction time.Duration // time for which a transaction is open before pushes are measured
-	Idle        time.Duration // time for which the idle cost is measured at each size
-	Expiry      time.Duration // time for which messages with a short lifetime are pushed
-	ExpiryWait  time.Duration // longest wait for the removal of those messages
-	Live        io.Writer     // receives the figures of each stage as soon as they are known
-}
-
 // OutboxConfig configures Outbox.
 type OutboxConfig struct {
 	Config

@@ -7,7 +7,7 @@ type stats struct {
 	tally Tally
 	reads int // read calls that returned data
 	bytes int // bytes read
-	joins int // joins of subscribers that were received
+
 	// time from a push until the message reached a subscriber's socket
 	latency *hdrhistogram.Histogram
 	// time from a scheduled reconnect until a missed message arrived
@@ -22,7 +22,7 @@ func newStats() stats {
 
 // resetStats resets everything except the tally.
 func (o *stats) resetStats() {
-	o.reads, o.bytes, o.joins = 0, 0, 0
+	o.reads, o.bytes = 0, 0
 	o.latency.Reset()
 	o.resumed.Reset()
 	o.subscribed.Reset()
@@ -31,13 +31,13 @@ func (o *stats) resetStats() {
 // snapshot is a copy of stats in a form that can be sent through a pipe.
 type snapshot struct {
 	Tally                        Tally
-	Reads, Bytes, Joins          int
+	Reads, Bytes                 int
 	Latency, Resumed, Subscribed *hdrhistogram.Snapshot
 }
 
 func (o *stats) snapshot() *snapshot {
 	return &snapshot{
-		Tally: o.tally, Reads: o.reads, Bytes: o.bytes, Joins: o.joins,
+		Tally: o.tally, Reads: o.reads, Bytes: o.bytes,
 		Latency: o.latency.Export(), Resumed: o.resumed.Export(), Subscribed: o.subscribed.Export(),
 	}
 }
@@ -47,7 +47,6 @@ func (o *stats) add(s *snapshot) {
 	o.tally.add(s.Tally)
 	o.reads += s.Reads
 	o.bytes += s.Bytes
-	o.joins += s.Joins
 	o.latency.Merge(hdrhistogram.Import(s.Latency))
 	o.resumed.Merge(hdrhistogram.Import(s.Resumed))
 	o.subscribed.Merge(hdrhistogram.Import(s.Subscribed))

@@ -290,7 +290,7 @@ func (s *subscriberLoop) open(i int, due time.Duration) error {
 func (s *subscriberLoop) subscribeRequest(i int) []byte {
 	c, key := &s.subscribers[i], s.keyOf(s.number(i))
 	if d, ok := s.codec.(*centrifuge); ok && d.hasUsers {
-		d.token = signJWT(userName(s.number(i)), nil)
+		d.token = signJWT(userName(s.number(i)))
 	}
 	if s.hasFilters {
 		s.codec.(*centrifuge).options = filterOption(i % FilterCount)

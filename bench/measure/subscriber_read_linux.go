@@ -179,8 +179,6 @@ func (s *subscriberLoop) handleItem(i int, it item, now time.Duration) error {
 			return err
 		}
 		return s.handleMessage(i, item{payload: stampOf(c.document), id: it.id}, now)
-	case itemJoin:
-		s.joins++
 	}
 	return nil
 }

@@ -21,8 +21,9 @@ var (
 		"internal/cluster/etcd", "internal/cluster/instore", "internal/cluster/zookeeper",
 		"internal/store/pg", "internal/store/postgres", "internal/store/redis", "internal/store/transfer",
 		"internal/feature/outbox", "internal/feature/simulation",
-		// These packages are tools.
-		"gopushtest", "internal/testkit/...", "internal/cli/...", "test/mutation", "test/runner",
+		// These packages are tools and examples.
+		"bench/...", "examples/...", "gopushtest", "internal/testkit/...", "internal/cli/...",
+		"test/mutation", "test/runner",
 		// These packages have the end-to-end tests of features.
 		"test/admin", "test/apps",
 		// These packages are expensive to compile and test, and are not part of the core.
@@ -49,7 +50,7 @@ var (
 		"test/cluster", "test/proof", "test/browser", "test/clients", "test/limits", "test/apps",
 		"test/postgres", "test/docs", "test/contract", "test/node", "test/admin", "test/deploy",
 		"test/redis", "test/compat", "cmd/gopush", "test/access", "test/backends", "test/pusher",
-		"test/links", "test/packages",
+		"test/links", "test/packages", "bench/cmd/gopush-bench",
 	}
 
 	// alone is like withServers, but no other package may run at the same time. The conformance

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Runs the reference server of Durable Streams for "gopush bench streams". The only argument is a
+// Runs the reference server of Durable Streams for "gopush-bench streams". The only argument is a
 // JSON file with the port and the directory of the data.
 import { readFileSync } from "node:fs";
 import { DurableStreamTestServer, FileBackedStreamStore } from "@durable-streams/server";

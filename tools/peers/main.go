@@ -1,11 +1,11 @@
 // Command peers measures gopush and other servers under the same loads on one machine, and writes
 // the tables of bench/README.md, and the summary and the plots of docs/internals/benchmarks.md.
 //
-//	plan.go ──> run ── gopush bench --json ──> bench/results/*.json ──> render ──> tables, plots
+//	plan.go ──> run ── gopush-bench --json ──> bench/results/*.json ──> render ──> tables, plots
 //
 // "make bench-peers" runs all steps, and "make bench-render" only the last one. "make
 // bench-release" instead compares gopush with its last release, and saves nothing. The command
-// depends on the flags and the output of "gopush bench", but imports no package of the product.
+// depends on the flags and the output of gopush-bench, but imports no package of the product.
 //
 // # Comparing with the last release
 //

@@ -13,9 +13,9 @@ import (
 	"gopush/tools/generated"
 )
 
-// newRepository returns a directory with a page that has the marks, and a fake gopush that prints
-// results immediately. In these results, Redis and one store lose messages, and NATS does not
-// start.
+// newRepository returns a directory with a page that has the marks, and a fake gopush-bench that
+// prints results immediately. In these results, Redis and one store lose messages, and NATS does
+// not start.
 func newRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
@@ -26,13 +26,12 @@ func newRepository(t *testing.T) string {
 	}
 	script := `#!/bin/sh
 case "$*" in
-version) echo 'gopush 1.2.3 go1.26.0 linux/amd64' ;;
 *store*--subject\ gopush*streams*) echo '{"runs":[{"pushes_per_second":200,"cpu_us_per_push":4}],"tally":{"received":20}}' ;;
 *store*--subject\ redis*streams*) echo '{"runs":[{"pushes_per_second":100,"cpu_us_per_push":5}],"tally":{"received":20}}' ;;
 *keys*redis-disk*) echo '{"runs":[{"answered":{"p50_us":8000}}]}' ;;
 *--expire*) echo '{"runs":[{"cpu_us_per_delivery":30,"read_back":{"received":15,"lost":5}}],"tally":{"received":20}}'; exit 1 ;;
 *redis*) echo '{"runs":[{"cpu_us_per_delivery":8,"latency":{"p99_us":4000}}],"tally":{"received":20,"lost":3}}'; exit 1 ;;
-*nats*) echo "gopush: bench: nats: start nats-server: it ended" >&2; exit 1 ;;
+*nats*) echo "gopush-bench: error: nats: start nats-server: it ended" >&2; exit 1 ;;
 *streams\ read*caddy*) echo '{"runs":[{"figures":{"short_ms":1,"long_ms":2}}]}' ;;
 *streams\ read*) echo '{"runs":[{"figures":{"short_ms":3,"long_ms":6}}]}' ;;
 *keys*postgres*) echo '{"runs":[{"answered":{"p50_us":900},"baseline":{"answered":{"p50_us":400}},"unstored":{"answered":{"p50_us":200}},"insert_plus_unstored_us":600,"reply_by_insert_plus_unstored":1.5}]}' ;;
@@ -46,7 +45,8 @@ esac
 `
 	writeFile(t, filepath.Join(root, generated.SummaryPage), page)
 	writeFile(t, filepath.Join(root, generated.ResultsPage), tables)
-	writeFile(t, filepath.Join(root, "bin", "gopush"), script)
+	writeFile(t, filepath.Join(root, "bin", "gopush-bench"), script)
+	writeFile(t, filepath.Join(root, "bin", "gopush"), "#!/bin/sh\necho gopush 1.2.3 go1.26.0 linux/amd64\n")
 	writeFile(t, filepath.Join(root, crowdTool), `#!/bin/sh
 case "$*" in
 *nchan\ --threads\ 1) echo "crowd: a message was lost" >&2; exit 1 ;;
@@ -100,10 +100,10 @@ func TestRunAndRender(t *testing.T) {
 	text := readPages(t, root)
 	for _, want := range []string{
 		"before\n" + generated.Begin("summary") + "\n",
-		"    gopush bench " + broadcastOneInFlight + "  # broadcast-1\n",
+		"    gopush-bench " + broadcastOneInFlight + "  # broadcast-1\n",
 		"| gopush, TCP | 3.00 | 0.75 |",
 		"| Redis (6 lost, 40 messages received) | 8.00 |",
-		"| NATS (2 of 2 runs failed: gopush: bench: nats: start nats-server: it ended) | – |",
+		"| NATS (2 of 2 runs failed: gopush-bench: error: nats: start nats-server: it ended) | – |",
 		"| 64 HTTP publishers, stored on disk | gopush, TCP (10 lost, 30 messages read back) | 30.0 |",
 		"| 512 pushes in flight | gopush | 200 | 2.00 | 4.00 |",
 		"| Redis | 100 | 1.00 | 5.00 |",
@@ -112,7 +112,7 @@ func TestRunAndRender(t *testing.T) {
 		"| gopush | 900 | 400 | 200 | 1.50 |",
 		"| Caddy plugin | 1.00 | 2.00 |",
 		"    bin/crowd --load tls -n 3000  # crowd-tls\n",
-		"|\n\nMeasured with gopush 1.2.3.\n\n    gopush bench idle",
+		"|\n\nMeasured with gopush 1.2.3.\n\n    gopush-bench idle",
 		"| gopush, 2 threads | 1.00 | 7.00 | 2.00 |",
 		"| Nchan, 1 thread (2 of 2 runs failed: crowd: a message was lost) | – |",
 		// These are rows of the summary.

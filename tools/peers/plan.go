@@ -12,9 +12,9 @@ type section struct {
 	workloads []workload
 }
 
-// metric is a figure that gopush bench reports.
+// metric is a figure that gopush-bench reports.
 type metric struct {
-	name           string  // is its name in the JSON of gopush bench
+	name           string  // is its name in the JSON of gopush-bench
 	divisor        float64 // is the divisor that converts it to the unit of the title
 	title          string  // includes the unit
 	digits         int     // is the number of decimal places
@@ -25,7 +25,7 @@ type metric struct {
 type workload struct {
 	id       string // is also the name of its file in bench/results
 	title    string
-	args     string // are the arguments of gopush bench or a call of crowdTool, without the subject
+	args     string // are the arguments of gopush-bench or a call of crowdTool, without the subject
 	subjects []subject
 }
 
@@ -125,7 +125,7 @@ func unicastSection() section {
 	}
 }
 
-// crowdTool is the program of tools/crowd, which prints its results as gopush bench does.
+// crowdTool is the program of tools/crowd, which prints its results as gopush-bench does.
 const crowdTool = "bin/crowd"
 
 func crowdSection() section {

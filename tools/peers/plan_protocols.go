@@ -18,7 +18,7 @@ func durableServers() []subject {
 	return []subject{peer("reference", "`@durable-streams/server`"), peer("caddy", "Caddy plugin")}
 }
 
-// pusherSection compares the Pusher protocol with the Centrifuge protocol, because gopush bench
+// pusherSection compares the Pusher protocol with the Centrifuge protocol, because gopush-bench
 // cannot start another server of the Pusher protocol.
 func pusherSection() section {
 	sameNode := gopushSDK.withLabel("gopush, Centrifuge protocol")

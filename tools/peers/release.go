@@ -18,7 +18,7 @@ const slowdownLimit = 1.15
 // releaseLoad is a load under which this version is compared with a release.
 type releaseLoad struct {
 	id   string
-	args string // are the arguments of gopush bench, without those of the subject
+	args string // are the arguments of gopush-bench, without those of the subject
 	cpu  metric // is the CPU time of one operation
 }
 
@@ -90,7 +90,7 @@ func checkRelease(o *workloadResult, ratios []float64) error {
 		return errors.New(strings.Join(failures, "; "))
 	}
 	if len(ratios) == 0 {
-		return errors.New("gopush bench reported no CPU time")
+		return errors.New("gopush-bench reported no CPU time")
 	}
 	if ratio := generated.Median(ratios); ratio > slowdownLimit {
 		return fmt.Errorf("%.2f times the CPU time of the release, want at most %.2f", ratio, slowdownLimit)

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fakeComparison is a fake gopush whose two subjects wait for each other at a named pipe, so that
-// it ends only if they run at the same time. The release needs 10 µs for everything.
+// fakeComparison is a fake gopush-bench whose two subjects wait for each other at a named pipe, so
+// that it ends only if they run at the same time. The release needs 10 µs for everything.
 const fakeComparison = `#!/bin/sh
 case "$*" in
 *"--subject other --other old"*)
@@ -42,7 +42,7 @@ func TestCompareWithRelease(t *testing.T) {
 	} {
 		t.Run(tt.load, func(t *testing.T) {
 			root := newRepository(t)
-			writeFile(t, filepath.Join(root, "bin", "gopush"), fakeComparison)
+			writeFile(t, filepath.Join(root, "bin", "gopush-bench"), fakeComparison)
 			if err := unix.Mkfifo(filepath.Join(root, "pipe"), 0o600); err != nil {
 				t.Fatal(err)
 			}

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// figures holds the numbers of one run, keyed by their names in the JSON of "gopush bench". Names
+// figures holds the numbers of one run, keyed by their names in the JSON of gopush-bench. Names
 // in nested objects are joined with a dot, as in "latency.p99_us".
 type figures map[string]float64
 
@@ -56,7 +56,7 @@ func (s *series) values(name string) (all []float64) {
 // value means that the workload was not measured.
 type workloadResult struct {
 	Taken   string   `json:"taken"` // date and time, UTC
-	Args    string   `json:"args"`  // arguments of gopush bench
+	Args    string   `json:"args"`  // arguments of gopush-bench
 	Machine machine  `json:"machine"`
 	Series  []series `json:"series"`
 }

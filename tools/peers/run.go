@@ -115,7 +115,7 @@ func commandLine(args string) string {
 	if strings.HasPrefix(args, crowdTool) {
 		return args
 	}
-	return "gopush bench " + args
+	return "gopush-bench " + args
 }
 
 // bench runs one measurement. Lost messages are reported in the figures, not as an error.
@@ -124,7 +124,7 @@ func (r *runner) bench(ctx context.Context, w workload, s subject) (figures, err
 	defer cancel()
 	args := strings.Fields(commandLine(w.args) + " " + s.flags)
 	if args[0] != crowdTool {
-		args[0] = filepath.Join("bin", "gopush")
+		args[0] = filepath.Join("bin", args[0])
 		args = append(args, "--runs", "1", "--json")
 	}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)

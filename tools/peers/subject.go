@@ -6,8 +6,8 @@ import "fmt"
 type subject struct {
 	id       string // names its series in bench/results
 	label    string // names it for the reader
-	flags    string // select it in gopush bench
-	env      string // is a variable for gopush bench, or ""
+	flags    string // select it in gopush-bench
+	env      string // is a variable for gopush-bench, or ""
 	isGopush bool   // is true for this version of gopush
 	// figure is set for a rival in the summary that is measured within the runs of gopush. It names
 	// the figure of these runs that takes the place of the row's metric.
@@ -25,7 +25,7 @@ func peer(name, label string) subject {
 	return subject{id: name, label: label, flags: "--subject " + name}
 }
 
-// cluster returns several nodes that share a Redis. kind is the subject of gopush bench.
+// cluster returns several nodes that share a Redis. kind is the subject of gopush-bench.
 func cluster(kind, label string) subject {
 	return subject{id: kind + " tcp", label: label, flags: "--subject " + kind, isGopush: true}
 }

@@ -15,35 +15,30 @@ import (
 	"gopush/bench/measure"
 )
 
-type benchCmd struct {
-	Broadcast benchBroadcastCmd `cmd:"" help:"Deliver messages of one key to many subscribers."`
-	Unicast   benchUnicastCmd   `cmd:"" help:"Push to many keys with one subscriber each."`
-	Mixed     benchMixedCmd     `cmd:"" help:"Push stored messages while clients disconnect and resume."`
-	Store     benchStoreCmd     `cmd:"" help:"Store messages that have no subscribers, in memory or on disk."`
-	Keys      benchKeysCmd      `cmd:"" help:"Push to many keys in any store, with a simulated network delay."`
-	Resume    benchResumeCmd    `cmd:"" help:"Reconnect many clients concurrently, each with missed messages."`
-	Grow      benchGrowCmd      `cmd:"" help:"Fill the embedded store, and measure whether the node slows down as the store grows."`
-	Copy      benchCopyCmd      `cmd:"" help:"Fill the embedded store, and measure gopush copy-store to PostgreSQL."`
-	Postgres  benchPostgresCmd  `cmd:"" help:"Fill a store in PostgreSQL, and measure pushes, a long transaction, resumes and expiry."`
-	Outbox    benchOutboxCmd    `cmd:"" help:"Push from SQL, and compare the commits with plain INSERTs."`
-	Failover  benchFailoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node stops."`
-	Connect   benchConnectCmd   `cmd:"" help:"Connect and subscribe many clients."`
-	Idle      benchIdleCmd      `cmd:"" help:"Measure the memory per idle subscriber."`
-	Deltas    benchDeltasCmd    `cmd:"" help:"Deliver the versions of a document to many subscribers as patches."`
-	Filters   benchFiltersCmd   `cmd:"" help:"Deliver messages of one key to many subscribers with different tag filters."`
-	Joins     benchJoinsCmd     `cmd:"" help:"Deliver joins to the members of a room."`
-	Rejoin    benchRejoinCmd    `cmd:"" help:"Reconnect all members of a room concurrently."`
-	Online    benchOnlineCmd    `cmd:"" help:"Ask for the online status of many users."`
-	Positions benchPositionsCmd `cmd:"" help:"Measure the memory for the positions of devices that are not connected."`
-	Deadlines benchDeadlinesCmd `cmd:"" help:"Push with wake_after, and let all deadlines pass in the same second."`
-	Room      benchRoomCmd      `cmd:"" help:"Wake all members of a small and of a large room with Web Push, and compare the costs."`
-	Streams   benchStreamsCmd   `cmd:"" help:"Append to Durable Streams and read them, live or from the start."`
-	Worker    benchWorkerCmd    `cmd:"" hidden:"" help:"Run the subscribers of a measurement in a separate process. The other bench commands start this command."`
+// commands lists the loads.
+type commands struct {
+	Broadcast broadcastCmd `cmd:"" help:"Deliver messages of one key to many subscribers."`
+	Unicast   unicastCmd   `cmd:"" help:"Push to many keys with one subscriber each."`
+	Mixed     mixedCmd     `cmd:"" help:"Push stored messages while clients disconnect and resume."`
+	Store     storeCmd     `cmd:"" help:"Store messages that have no subscribers, in memory or on disk."`
+	Keys      keysCmd      `cmd:"" help:"Push to many keys in any store, with a simulated network delay."`
+	Resume    resumeCmd    `cmd:"" help:"Reconnect many clients concurrently, each with missed messages."`
+	Copy      copyCmd      `cmd:"" help:"Fill the embedded store, and measure gopush copy-store to PostgreSQL."`
+	Outbox    outboxCmd    `cmd:"" help:"Push from SQL, and compare the commits with plain INSERTs."`
+	Failover  failoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node stops."`
+	Connect   connectCmd   `cmd:"" help:"Connect and subscribe many clients."`
+	Idle      idleCmd      `cmd:"" help:"Measure the memory per idle subscriber."`
+	Deltas    deltasCmd    `cmd:"" help:"Deliver the versions of a document to many subscribers as patches."`
+	Filters   filtersCmd   `cmd:"" help:"Deliver messages of one key to many subscribers with different tag filters."`
+	Deadlines deadlinesCmd `cmd:"" help:"Push with wake_after, and let all deadlines pass in the same second."`
+	Room      roomCmd      `cmd:"" help:"Wake all members of a small and of a large room with Web Push, and compare the costs."`
+	Streams   streamsCmd   `cmd:"" help:"Append to Durable Streams and read them, live or from the start."`
+	Worker    workerCmd    `cmd:"" hidden:"" help:"Run the subscribers of a measurement in a separate process. The other commands start this command."`
 }
 
-// Help returns the text that is printed after the command's description.
-func (*benchCmd) Help() string {
-	return `Each run starts a new node in a temporary directory (below TMPDIR). The node takes its settings from the GOPUSH_ environment variables. The command can also measure a node that is already running on this machine. It counts every message at every subscriber, and exits with 0 only if no message was lost, duplicated or reordered and no connection was closed.
+const description = `Measure a gopush node, and compare it with other servers.
+
+Each run starts a new node in a temporary directory (below TMPDIR), with the gopush binary that is in the same folder as this program. The node takes its settings from the GOPUSH_ environment variables. The command can also measure a node that is already running on this machine. It counts every message at every subscriber, and exits with 0 only if no message was lost, duplicated or reordered and no connection was closed.
 
 CPU is the user and system time of the measured server, including the time for handling the push. Latency is the time from the push until the message reaches a subscriber's socket, or with streams, until it is read. With --rate, latency counts from the time for which the push was scheduled. The subscribers, the publishers and the server share this machine, so compare only results that were measured one after the other. See docs/internals/benchmarks.md for published results.
 
@@ -65,20 +60,18 @@ CPU is the user and system time of the measured server, including the time for h
     gopush-bench unicast --pipelined --subject cluster,cluster-wrong
     gopush-bench failover --registry static,etcd
     gopush-bench connect --protocol presence,presence-tls --subject gopush,centrifuge
-    gopush-bench grow
     gopush-bench copy
     gopush-bench keys --store postgres --delay 1ms --in-flight 512
     gopush-bench outbox
     gopush-bench connect --server 127.0.0.1:6969 --admin 127.0.0.1:6970 --ops 127.0.0.1:6971 --pid $(pidof gopush)
 `
-}
 
-// benchFlags are the flags that the measurements have in common.
-type benchFlags struct {
+// commonFlags are the flags that the measurements have in common.
+type commonFlags struct {
 	Subject   []string         `default:"gopush" help:"Servers to measure, one after the other: gopush (one node), cluster (several nodes and a redis-server; pushes go to the node that owns all keys), cluster-wrong (pushes go to a node that does not own the keys), cluster-spread (all nodes own keys, and one node gets the pushes), other (the binary given with --other), floor (a baseline written in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the Centrifuge library). Run make peers-deps to install the servers other than gopush."`
 	Other     string           `placeholder:"FILE" help:"Another gopush binary, such as an older version, to measure with --subject other."`
 	Nodes     int              `default:"3" help:"Number of nodes in a cluster. The subscribers are spread over all of them."`
-	Protocol  []bench.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,presence,presence-tls,joins,devices,pusher,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. The protocols presence, joins and devices are like centrifuge, but each subscriber has a JWT with its own user, and its key has presence (presence), it also gets joins and leaves (joins), or it names a device and acknowledges with pongs (devices). The protocol presence-tls is presence over TLS. With pusher, the subscribers use private channels and the publishers sign triggers, for the app 1 with the key bench and the secret not-secret-only-for-benchmarks; with --server, this measures any server of that protocol. With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
+	Protocol  []bench.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,presence,presence-tls,devices,pusher,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. The protocols presence and devices are like centrifuge, but each subscriber has a JWT with its own user, and its key has presence (presence) or it names a device and acknowledges with pongs (devices). The protocol presence-tls is presence over TLS. With pusher, the subscribers use private channels and the publishers sign triggers, for the app 1 with the key bench and the secret not-secret-only-for-benchmarks; with --server, this measures any server of that protocol. With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
 	Store     bench.Store      `default:"default" enum:"default,memory,disk,redis,redis-disk,postgres" help:"Where gopush or Redis stores a message before it acknowledges the push: memory or disk. With the value redis, gopush or centrifuge stores the messages in a new redis-server without persistence, and with redis-disk in one that syncs every write. With postgres, gopush stores them in a new PostgreSQL server. By default, gopush uses the disk and Redis uses memory."`
 	Delay     time.Duration    `help:"With --store redis, redis-disk or postgres: the delay that a proxy adds to each round trip to the store, such as 1ms."`
 	Runs      int              `default:"3" help:"Number of runs. The table shows medians."`
@@ -92,7 +85,7 @@ type benchFlags struct {
 
 // check validates the flags. Each command calls it, because kong calls only the Validate method of
 // the command itself.
-func (f *benchFlags) check() error {
+func (f *commonFlags) check() error {
 	given := []bool{f.Server != "", f.Admin != "", f.PID > 0}
 	if slices.Contains(given, true) && slices.Contains(given, false) {
 		return errors.New("to measure a server that already runs, give --server, --admin and --pid together")
@@ -115,13 +108,13 @@ func checkAtLeast(flag string, value, minimum int) error {
 }
 
 // config converts the flags to a bench.Config. done erases the progress line.
-func (f *benchFlags) config(app *kong.Kong) (c bench.Config, done func(), err error) {
+func (f *commonFlags) config(app *kong.Kong) (c bench.Config, done func(), err error) {
 	c = bench.Config{Runs: f.Runs, Processes: f.Processes, Subjects: f.subjects(), Nodes: f.Nodes, Store: f.Store, Delay: f.Delay, Other: f.Other}
 	done = func() {}
-	if c.Binary, err = os.Executable(); err != nil {
+	if c.Worker, err = os.Executable(); err != nil {
 		return c, done, err
 	}
-	c.Binary = filepath.Join(filepath.Dir(c.Binary), "gopush") // the node is the program beside this one
+	c.Binary = filepath.Join(filepath.Dir(c.Worker), "gopush")
 	if f.Server != "" {
 		c.Target = &bench.Target{Public: f.Server, Admin: f.Admin, Ops: f.Ops, PID: f.PID}
 	}
@@ -134,7 +127,7 @@ func (f *benchFlags) config(app *kong.Kong) (c bench.Config, done func(), err er
 
 // subjects returns the names of the servers to measure. gopush, as a single node or a cluster, gets
 // one name for each protocol. Redis gets one for each protocol that it supports.
-func (f *benchFlags) subjects() (names []string) {
+func (f *commonFlags) subjects() (names []string) {
 	for _, s := range f.Subject {
 		switch s {
 		case "gopush", "other", "cluster", "cluster-wrong", "cluster-spread":
@@ -154,7 +147,7 @@ func (f *benchFlags) subjects() (names []string) {
 
 // librarySubjects returns the subjects for the Centrifuge library: one for each selected protocol
 // with users, deltas or filters, and one with plain clients if any other protocol is selected.
-func (f *benchFlags) librarySubjects() (names []string) {
+func (f *commonFlags) librarySubjects() (names []string) {
 	for _, p := range f.Protocol {
 		name := "centrifuge"
 		if p.HasUsers() || p == bench.Deltas || p == bench.Filters {
@@ -169,7 +162,7 @@ func (f *benchFlags) librarySubjects() (names []string) {
 
 // redisSubjects returns the subjects for a Redis server: "redis streams" if streams are selected,
 // and "redis" (SUBSCRIBE and PUBLISH) unless streams are selected without the redis protocol.
-func (f *benchFlags) redisSubjects() (names []string) {
+func (f *commonFlags) redisSubjects() (names []string) {
 	streams := slices.Contains(f.Protocol, bench.Streams)
 	if !streams || slices.Contains(f.Protocol, bench.Redis) {
 		names = append(names, "redis")
@@ -180,25 +173,25 @@ func (f *benchFlags) redisSubjects() (names []string) {
 	return names
 }
 
-// benchReport is the result of a measurement.
-type benchReport interface{ WriteTable(io.Writer) error }
+// tableWriter is the report of a measurement.
+type tableWriter interface{ WriteTable(io.Writer) error }
 
 // printReport performs a measurement and prints its report.
-func (f *benchFlags) printReport(app *kong.Kong, measure func(bench.Config) (benchReport, error)) error {
+func (f *commonFlags) printReport(app *kong.Kong, run func(bench.Config) (tableWriter, error)) error {
 	cfg, done, err := f.config(app)
 	if err != nil {
 		return err
 	}
-	report, err := measure(cfg)
+	report, err := run(cfg)
 	done()
 	return f.print(app.Stdout, report, err)
 }
 
 // print writes the report if the measurement ran to its end, even if its checks failed. It returns
 // err together with any write error.
-func (f *benchFlags) print(w io.Writer, r benchReport, err error) error {
+func (f *commonFlags) print(w io.Writer, r tableWriter, err error) error {
 	if err != nil && !errors.Is(err, bench.ErrFailed) {
-		return fmt.Errorf("bench: %w", err)
+		return err
 	}
 	if !f.JSON {
 		return errors.Join(r.WriteTable(w), err)
@@ -206,4 +199,13 @@ func (f *benchFlags) print(w io.Writer, r benchReport, err error) error {
 	out := json.NewEncoder(w)
 	out.SetIndent("", "  ")
 	return errors.Join(out.Encode(r), err)
+}
+
+// checkWith validates the flags of a measurement that always uses the protocol p.
+func (f *commonFlags) checkWith(p bench.Protocol) error {
+	if len(f.Protocol) != 1 || f.Protocol[0] != bench.TCP && f.Protocol[0] != p {
+		return fmt.Errorf("--protocol=%v: this load always uses the protocol %s", f.Protocol, p)
+	}
+	f.Protocol[0] = p
+	return f.check()
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,35 +12,31 @@ import (
 	"gopush/bench/measure"
 )
 
-type benchStreamsCmd struct {
-	Load     bench.DurableLoad `arg:"" enum:"appends,answers,read,idle" help:"The workload: appends, answers, read or idle."`
+type streamsCmd struct {
+	Load     bench.DurableLoad `arg:"" enum:"appends,read" help:"The workload: appends or read."`
 	Subject  []string          `default:"gopush" enum:"gopush,push,other,reference,caddy" help:"Servers to measure, one after the other: gopush (one node), push (one node with stored pushes and Server-Sent Events instead of streams), other (the binary given with --other), reference (the npm package @durable-streams/server), caddy (the protocol's Caddy plugin). Run make peers-deps to install the last two, which always store on disk."`
 	Other    string            `placeholder:"FILE" help:"Another gopush binary, such as an older version, to measure with --subject other."`
 	Store    bench.Store       `default:"disk" enum:"memory,disk,redis,redis-disk,postgres" help:"Where gopush stores an append before it acknowledges it. The values are those of the other workloads."`
-	Streams  int               `short:"n" help:"Number of streams, each with one live reader. Default: 500 for appends, 200 for answers, and 10000 for idle."`
-	Rate     int               `default:"50" help:"With answers: chunks per second and stream."`
+	Streams  int               `short:"n" default:"500" help:"With appends: number of streams, each with one live reader."`
 	Chunks   int               `default:"3000" help:"With read: number of chunks in the short stream. The long stream has ten times as many."`
-	Duration time.Duration     `default:"5s" help:"With appends and answers: duration of a run, which is preceded by a warm-up of a fifth of this time. With idle: how long the memory must stay the same."`
+	Duration time.Duration     `default:"5s" help:"With appends: duration of a run, which is preceded by a warm-up of a fifth of this time."`
 	Runs     int               `default:"3" help:"Number of runs. The table shows medians."`
 	JSON     bool              `name:"json" help:"Print the results of every run as JSON instead of a table."`
 }
 
 // Help returns the text that is printed after the command's description.
-func (*benchStreamsCmd) Help() string {
+func (*streamsCmd) Help() string {
 	return `Each chunk is a JSON string of 40 bytes, and is appended with a request of its own. A stream has one writer, which waits for each response. Live readers use Server-Sent Events. Every chunk is counted at its reader.
 
-With appends, the writers append as fast as they can. With answers, they append at a fixed rate, and latency counts from the time at which a chunk was due. A chunk that could not be sent before the end of the run counts as late. With read, a short and a long stream are closed, and then read from the start. With idle, the command measures the memory that a waiting reader adds to a stream that exists.
+With appends, the writers append as fast as they can. With read, a short and a long stream are closed, and then read from the start.
 
-    gopush bench streams appends --subject gopush,push,reference,caddy
-    gopush bench streams answers --subject gopush,reference,caddy
-    gopush bench streams read --subject gopush,reference,caddy
-    gopush bench streams idle
+    gopush-bench streams appends --subject gopush,push,reference,caddy
+    gopush-bench streams read --subject gopush,reference,caddy
 `
 }
 
 // Validate checks the flags. It is called by kong.
-func (b *benchStreamsCmd) Validate() error {
-	b.Streams = cmp.Or(b.Streams, map[bench.DurableLoad]int{bench.Appends: 500, bench.Answers: 200}[b.Load], 10_000)
+func (b *streamsCmd) Validate() error {
 	switch {
 	case slices.Contains(b.Subject, "other") != (b.Other != ""):
 		return errors.New("to measure another binary, give --subject other and --other together")
@@ -50,14 +45,14 @@ func (b *benchStreamsCmd) Validate() error {
 	case b.Duration <= 0:
 		return fmt.Errorf("--duration=%s: want a positive time", b.Duration)
 	}
-	return errors.Join(checkAtLeast("streams", b.Streams, 2), checkAtLeast("rate", b.Rate, 1), checkAtLeast("chunks", b.Chunks, 1), checkAtLeast("runs", b.Runs, 1))
+	return errors.Join(checkAtLeast("streams", b.Streams, 2), checkAtLeast("chunks", b.Chunks, 1), checkAtLeast("runs", b.Runs, 1))
 }
 
 // Run performs the measurement and prints the report.
-func (b *benchStreamsCmd) Run(ctx context.Context, app *kong.Kong) error {
-	flags := benchFlags{Other: b.Other, Store: b.Store, Runs: b.Runs, JSON: b.JSON}
-	return flags.printReport(app, func(c bench.Config) (benchReport, error) {
+func (b *streamsCmd) Run(ctx context.Context, app *kong.Kong) error {
+	flags := commonFlags{Other: b.Other, Store: b.Store, Runs: b.Runs, JSON: b.JSON}
+	return flags.printReport(app, func(c bench.Config) (tableWriter, error) {
 		c.Subjects = b.Subject
-		return bench.Durable(ctx, bench.DurableConfig{Config: c, Load: b.Load, Streams: b.Streams, Rate: b.Rate, Chunks: b.Chunks, Duration: b.Duration})
+		return bench.Durable(ctx, bench.DurableConfig{Config: c, Load: b.Load, Streams: b.Streams, Chunks: b.Chunks, Duration: b.Duration})
 	})
 }

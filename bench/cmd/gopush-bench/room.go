@@ -10,22 +10,22 @@ import (
 	"gopush/bench/measure"
 )
 
-type benchRoomCmd struct {
-	benchFlags
+type roomCmd struct {
+	commonFlags
 	Members []int `short:"n" default:"5000,50000" help:"Number of members of the small and of the large room."`
 }
 
 // Help returns the text that is printed after the command's description.
-func (*benchRoomCmd) Help() string {
+func (*roomCmd) Help() string {
 	return `Each room gets a new node and a new store, which is Redis unless --store says postgres. Every member is offline, and has a position and a Web Push subscription at a mock push service on this machine. One message wakes all members, and each must get exactly one notification. The table shows the CPU time of the node and of the store, and what was read from the store: the bytes that Redis has sent, or the rows and index entries that PostgreSQL has visited. Each figure is given for the small room, for the large room, and as their ratio.
 
-    gopush bench room --runs 1
-    gopush bench room --runs 1 --store postgres
+    gopush-bench room --runs 1
+    gopush-bench room --runs 1 --store postgres
 `
 }
 
 // Validate checks the flags. It is called by kong.
-func (b *benchRoomCmd) Validate() error {
+func (b *roomCmd) Validate() error {
 	if b.Store == bench.DefaultStore {
 		b.Store = bench.InRedis
 	}
@@ -39,8 +39,8 @@ func (b *benchRoomCmd) Validate() error {
 }
 
 // Run performs the measurement and prints the report.
-func (b *benchRoomCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(c bench.Config) (benchReport, error) {
+func (b *roomCmd) Run(ctx context.Context, app *kong.Kong) error {
+	return b.printReport(app, func(c bench.Config) (tableWriter, error) {
 		return bench.Room(ctx, bench.RoomConfig{Config: c, Small: b.Members[0], Large: b.Members[1]})
 	})
 }

@@ -35,7 +35,7 @@ func TestBenchPrintsReportAndFailsAfterFailedCheck(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var out strings.Builder
-			err := (&benchFlags{JSON: tt.json}).print(&out, fakeReport{Lost: 3}, tt.err)
+			err := (&commonFlags{JSON: tt.json}).print(&out, fakeReport{Lost: 3}, tt.err)
 			if out.String() != tt.want || !errors.Is(err, tt.err) {
 				t.Errorf("print wrote %q and returned %v, want %q and %v", out.String(), err, tt.want, tt.err)
 			}
@@ -57,7 +57,7 @@ func TestSubjectsCombineServersAndProtocols(t *testing.T) {
 		{[]string{"redis"}, []bench.Protocol{bench.Redis, bench.Streams}, "redis, redis streams"},
 		{[]string{"centrifuge"}, []bench.Protocol{bench.TCP, bench.Centrifuge, bench.Presence}, "centrifuge, centrifuge presence"},
 	} {
-		f := benchFlags{Subject: tt.servers, Protocol: tt.protocols}
+		f := commonFlags{Subject: tt.servers, Protocol: tt.protocols}
 		if got := strings.Join(f.subjects(), ", "); got != tt.want {
 			t.Errorf("%v in %v are %s, want %s", tt.servers, tt.protocols, got, tt.want)
 		}

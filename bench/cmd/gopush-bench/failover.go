@@ -8,11 +8,11 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"gopush/internal/config"
 	"gopush/bench/measure"
+	"gopush/internal/config"
 )
 
-type benchFailoverCmd struct {
+type failoverCmd struct {
 	Registry       []string        `default:"store" enum:"store,static,zookeeper,etcd" help:"Registries to measure, one after the other: store, static, zookeeper, etcd. ZooKeeper and etcd must be installed."`
 	End            []string        `default:"kill,term" enum:"kill,term" help:"Signals with which to stop the node, one after the other: kill (SIGKILL), term (SIGTERM)."`
 	SessionTimeout config.Duration `default:"6s" help:"Time without contact after which the registry removes a node."`
@@ -25,17 +25,17 @@ type benchFailoverCmd struct {
 }
 
 // Help returns the text that is printed after the command's description.
-func (*benchFailoverCmd) Help() string {
+func (*failoverCmd) Help() string {
 	return `Starts a cluster with its own redis-server. All clients connect to one node, which owns all of their keys. Publishers continuously push stored messages to these keys through another node, and wait for the acknowledgement of each push. Then the clients' node is stopped. The command reports four times, each counted from the signal: until all clients have resumed on other nodes, until every publisher has had a push acknowledged again, until every key has had a push acknowledged again, and until every client has received all messages. It also counts the pushes that were refused, and those with an unknown outcome, which the stopped node had already received. Every message is counted at every client.
 
-    gopush bench failover
-    gopush bench failover --registry store,static,zookeeper,etcd --session-timeout 4s
-    gopush bench failover -n 500 --end term
+    gopush-bench failover
+    gopush-bench failover --registry store,static,zookeeper,etcd --session-timeout 4s
+    gopush-bench failover -n 500 --end term
 `
 }
 
 // Validate checks the flags. It is called by kong.
-func (b *benchFailoverCmd) Validate() error {
+func (b *failoverCmd) Validate() error {
 	if b.Publishers > b.Connections {
 		return fmt.Errorf("--publishers=%d: want at most %d, one for each key", b.Publishers, b.Connections)
 	}
@@ -47,9 +47,9 @@ func (b *benchFailoverCmd) Validate() error {
 }
 
 // Run performs the measurement and prints the report.
-func (b *benchFailoverCmd) Run(ctx context.Context, app *kong.Kong) error {
-	flags := benchFlags{Runs: b.Runs, Nodes: b.Nodes, JSON: b.JSON}
-	return flags.printReport(app, func(cfg bench.Config) (benchReport, error) {
+func (b *failoverCmd) Run(ctx context.Context, app *kong.Kong) error {
+	flags := commonFlags{Runs: b.Runs, Nodes: b.Nodes, JSON: b.JSON}
+	return flags.printReport(app, func(cfg bench.Config) (tableWriter, error) {
 		return bench.Failover(ctx, bench.FailoverConfig{
 			Config: cfg, Registries: b.Registry, StopMethods: b.End, Session: time.Duration(b.SessionTimeout),
 			Connections: b.Connections, Publishers: b.Publishers, Size: b.Size,

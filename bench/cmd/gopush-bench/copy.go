@@ -11,7 +11,7 @@ import (
 	"gopush/bench/measure"
 )
 
-type benchCopyCmd struct {
+type copyCmd struct {
 	Keys   []int `default:"100000,1000000" help:"Key counts at which to measure, in ascending order."`
 	PerKey int   `default:"10" help:"Number of messages per key."`
 	Size   int   `default:"128" help:"Size of a payload in bytes."`
@@ -19,16 +19,16 @@ type benchCopyCmd struct {
 }
 
 // Help returns the text that is printed after the command's description.
-func (*benchCopyCmd) Help() string {
+func (*copyCmd) Help() string {
 	return `Fills the embedded store of a new node in a temporary directory (below TMPDIR), and starts PostgreSQL with fsync on. PostgreSQL's server programs must be installed. At each step, the command stops the node, runs gopush copy-store to an empty schema, and counts the messages of every key there. The time and the peak memory are those of the whole run of gopush copy-store, including its comparison. With the defaults, this takes about seven minutes and needs 15 GiB of disk space.
 
-    gopush bench copy
-    gopush bench copy --keys 2000,20000
+    gopush-bench copy
+    gopush-bench copy --keys 2000,20000
 `
 }
 
 // Validate checks the flags. It is called by kong.
-func (b *benchCopyCmd) Validate() error {
+func (b *copyCmd) Validate() error {
 	if len(b.Keys) == 0 || b.Keys[0] < 1 || !slices.IsSorted(b.Keys) {
 		return fmt.Errorf("--keys=%v: want positive numbers in ascending order", b.Keys)
 	}
@@ -36,9 +36,9 @@ func (b *benchCopyCmd) Validate() error {
 }
 
 // Run performs the measurement and prints the report.
-func (b *benchCopyCmd) Run(ctx context.Context, app *kong.Kong) error {
-	flags := benchFlags{Runs: 1, JSON: b.JSON}
-	return flags.printReport(app, func(cfg bench.Config) (benchReport, error) {
+func (b *copyCmd) Run(ctx context.Context, app *kong.Kong) error {
+	flags := commonFlags{Runs: 1, JSON: b.JSON}
+	return flags.printReport(app, func(cfg bench.Config) (tableWriter, error) {
 		return bench.Copy(ctx, bench.CopyConfig{Config: cfg, Keys: b.Keys, PerKey: b.PerKey, Size: b.Size})
 	})
 }

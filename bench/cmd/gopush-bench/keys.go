@@ -10,8 +10,8 @@ import (
 	"gopush/bench/measure"
 )
 
-type benchKeysCmd struct {
-	benchFlags
+type keysCmd struct {
+	commonFlags
 	Keys     int           `short:"k" default:"1000000" help:"Number of keys. Each push goes to one of them at random."`
 	InFlight int           `short:"p" default:"64" help:"Number of pushes in flight."`
 	Batch    int           `default:"1" help:"Number of pushes per request. Each connection has one request in flight."`
@@ -21,22 +21,22 @@ type benchKeysCmd struct {
 }
 
 // Help returns the text that is printed after the command's description.
-func (*benchKeysCmd) Help() string {
+func (*keysCmd) Help() string {
 	return `Publishers push over HTTP to random keys that have no subscribers. By default, the server stores the messages in a new redis-server without persistence. --delay simulates the network between the server and its store. At the end, the stored messages of each key are counted and compared with the acknowledged pushes.
 
 With --store postgres, each run also writes the same workload with plain INSERTs, through the same delay. Each INSERT has --batch rows, or 64 rows if the pushes are not batched. With --in-flight 1, each INSERT has one row, and the run also measures unstored pushes. It then compares the median reply time of a stored push with the sum of those of an INSERT and of an unstored push.
 
-    gopush bench keys --delay 1ms --subject gopush,centrifuge
-    gopush bench keys --delay 1ms --subject gopush,cluster-spread
-    gopush bench keys --delay 5ms --in-flight 1024
-    gopush bench keys --delay 1ms --in-flight 512 --batch 64 --store postgres
-    gopush bench keys --in-flight 1 --pause 2ms --store postgres
-    gopush bench keys --in-flight 1 --pause 2ms --subject gopush,other --other /usr/bin/gopush
+    gopush-bench keys --delay 1ms --subject gopush,centrifuge
+    gopush-bench keys --delay 1ms --subject gopush,cluster-spread
+    gopush-bench keys --delay 5ms --in-flight 1024
+    gopush-bench keys --delay 1ms --in-flight 512 --batch 64 --store postgres
+    gopush-bench keys --in-flight 1 --pause 2ms --store postgres
+    gopush-bench keys --in-flight 1 --pause 2ms --subject gopush,other --other /usr/bin/gopush
 `
 }
 
 // Validate checks the flags. It is called by kong.
-func (b *benchKeysCmd) Validate() error {
+func (b *keysCmd) Validate() error {
 	if b.Store == bench.DefaultStore {
 		b.Store = bench.InRedis
 	}
@@ -48,8 +48,8 @@ func (b *benchKeysCmd) Validate() error {
 }
 
 // Run performs the measurement and prints the report.
-func (b *benchKeysCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(cfg bench.Config) (benchReport, error) {
+func (b *keysCmd) Run(ctx context.Context, app *kong.Kong) error {
+	return b.printReport(app, func(cfg bench.Config) (tableWriter, error) {
 		return bench.Keys(ctx, bench.KeysConfig{
 			Config: cfg, Keys: b.Keys, InFlight: b.InFlight, Batch: b.Batch, Size: b.Size, Duration: b.Duration, Pause: b.Pause,
 		})

@@ -41,10 +41,10 @@ type Target struct {
 
 // Config holds the settings that all measurements share.
 type Config struct {
-	Subjects []string // servers to measure in turn, such as "gopush tcp" or "floor"
-	Baseline string   // path of the program built from bench/floor.c, for the subject "floor"
-	// path of gopush, which runs the servers ("serve") and workers ("bench worker")
-	Binary    string
+	Subjects  []string      // servers to measure in turn, such as "gopush tcp" or "floor"
+	Baseline  string        // path of the program built from bench/floor.c, for the subject "floor"
+	Binary    string        // path of gopush
+	Worker    string        // path of a program whose command "worker" calls RunWorker
 	Other     string        // path of a second gopush binary, for subjects such as "other tcp"
 	Target    *Target       // if not nil, this running server is measured instead of a new one
 	Nodes     int           // number of nodes for the subjects "cluster …"; 0 means 3
@@ -103,7 +103,6 @@ const (
 
 	// The following protocols are Centrifuge, with a JWT that gives each connection its own user.
 	Presence Protocol = "presence" // the keys have presence
-	Joins    Protocol = "joins"    // like Presence, and subscribers ask for joins and leaves
 	Devices  Protocol = "devices"  // subscribers name a device, so that their pongs acknowledge
 	// PresenceTLS is like Presence, and subscribers connect over TLS.
 	PresenceTLS Protocol = "presence-tls"
