@@ -39,6 +39,7 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 		n.member.setSecrets(&cfg)
 	}
 	n.access.reload(&cfg)
+	logShorterExpiry(n.log, n.settings.namespaces(), namespaces)
 	n.settings.useWithNamespaces(&cfg, namespaces)
 	n.userKeys.Reload()
 	n.events.reloaded()
