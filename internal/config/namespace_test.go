@@ -101,6 +101,7 @@ func TestMistakesInNamespacesNameTheirPlace(t *testing.T) {
 		start + "prefix = 'b'\nsubscibe = 'users'":      `namespace "b": subscibe (FILE:5): a namespace has no such setting; did you mean subscribe?`,
 		start + "prefix = 'b'\nhistory_ttl = '1h'":      `did you mean expire?`,
 		start + "prefix = 'b'\nauth = 'token'":          `namespace "b": auth (FILE:5): this is a setting of the whole node`,
+		start + "prefix = 'b'\npublic = ':80'":          `put it above the first [[namespace]]; or did you mean publish?`,
 		start + "prefix = 'b'\ncolor = 1":               `it has prefix, subscribe, publish`,
 		start + "prefix = 'b'\npresence = true":         `namespace "b": presence = true (FILE:5): must be one of off, nobody, token`,
 		start + "prefix = 'b'\nmax_stored = 0":          `max_stored = 0 (FILE:5): must be 1 or more`,
