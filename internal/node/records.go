@@ -12,6 +12,7 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
+	"gopush/internal/message"
 	"gopush/internal/namespace"
 )
 
@@ -62,6 +63,9 @@ func (n *core) recordRedisRefusal(key, user string, err error) {
 // refusalReason returns the specific reason for a refusal, or "". Namespaces and the setting rules
 // refuse with the same error, so it looks up which of the two applies.
 func (n *process) refusalReason(r records.Refusal) string {
+	if r.Err == message.ErrToken {
+		r.Err = n.settings.access().TokenRefusal(r.Key, r.User)
+	}
 	reason := refusalDetail(r.Err)
 	if reason != records.NotAllowed {
 		return reason
@@ -92,6 +96,7 @@ func refusalDetail(err error) string {
 		{auth.ErrKind, records.TokenWrongKind},
 		{auth.ErrOtherKey, records.TokenOtherKey},
 		{auth.ErrOtherUser, records.TokenOtherUser},
+		{auth.ErrOtherOwner, records.OtherOwner},
 		{auth.ErrKeySet, records.KeySetUnavailable},
 		{auth.ErrNotAllowed, records.NotAllowed},
 		{auth.ErrRevoked, records.UserRevoked},

@@ -3,6 +3,7 @@ package auth
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"gopush/internal/message"
 )
@@ -29,6 +30,7 @@ var (
 	ErrNoUser      = withDetail(message.ErrToken, "it names no user, and jwt.require_user is set")
 	ErrOtherClient = withDetail(message.ErrToken, "its claim client names another connection")
 	ErrOtherUser   = message.ErrOtherUser
+	ErrOtherOwner  = withDetail(message.ErrToken, "the key belongs to another user than the token")
 	ErrRevoked     = withDetail(message.ErrToken, "the tokens of its user were revoked")
 )
 
@@ -57,6 +59,15 @@ func (e userError) Unwrap() error { return e.error }
 
 // RefusedUser returns the token's user, for the connection records.
 func (e userError) RefusedUser() string { return e.user }
+
+// TokenRefusal returns the error for a client that needs a token for key. The user is that of the
+// client's valid credential, and may be empty.
+func (a *Access) TokenRefusal(key, user string) error {
+	if owners := a.ReservedFor(key); user != "" && owners != nil && !slices.Contains(owners, user) {
+		return userError{ErrOtherOwner, user}
+	}
+	return message.ErrToken
+}
 
 // withDetail returns an error that wraps cause and adds a detail.
 func withDetail(cause error, format string, args ...any) error {

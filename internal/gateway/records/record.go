@@ -168,4 +168,6 @@ const (
 	UserRevoked      = "user_revoked"      // the token was issued before its user was revoked
 	BackendRefused   = "backend_refused"   // a backend hook refused the client
 	BackendFailed    = "backend_failed"    // a backend hook gave no usable answer
+	OtherOwner       = "other_owner"       // the key is reserved for other users than the client's
+	OtherKeyRefused  = "other_key_refused" // the request was refused because of another key
 )
