@@ -1,4 +1,4 @@
-package bench
+package measure
 
 // Cost is the resource use of a server during a measurement, summed over its threads.
 type Cost struct {

@@ -1,4 +1,4 @@
-package bench
+package measure
 
 import (
 	"context"
@@ -138,41 +138,6 @@ func (l *keysLoad) writeFor(ctx context.Context, all []*keysWriter, d time.Durat
 			time.Sleep(l.pause)
 		}
 		return nil
-	})
-}
-
-// fill writes to the keys in order, until each has at least perKey messages.
-func (l *keysLoad) fill(ctx context.Context, perKey int) error {
-	all, err := l.open(ctx)
-	if err != nil {
-		return err
-	}
-	defer closeWriters(all)
-	var taken atomic.Int64
-	return runTogether(ctx, len(all), func(ctx context.Context, i int) error {
-		w := all[i]
-		n := 0
-		for {
-			key := int(taken.Add(1) - 1)
-			if key >= len(l.acknowledged) {
-				break
-			}
-			for range perKey - int(l.acknowledged[key].Load()) {
-				w.keys[n] = key
-				n++
-				if n < len(w.keys) {
-					continue
-				}
-				if err := l.write(ctx, w, n); err != nil {
-					return err
-				}
-				n = 0
-			}
-		}
-		if n == 0 {
-			return nil
-		}
-		return l.write(ctx, w, n)
 	})
 }
 

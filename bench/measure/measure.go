@@ -1,4 +1,4 @@
-// Package bench measures a running server from outside, over real sockets. It measures the CPU,
+// Package measure measures a running server from outside, over real sockets. It measures the CPU,
 // memory and time that messages, connections and resuming clients need.
 //
 //	pusher ── publisher ──> subject (own process) ── sockets ──> subscriberLoop: one thread, epoll
@@ -12,7 +12,7 @@
 // reordered messages are part of each result and cause an error. The server's resource use is read
 // from the kernel and from the server's /stat, never estimated from the load. The package knows a
 // server only by its addresses and process ID. Measuring requires Linux.
-package bench
+package measure
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package bench
+package measure
 
 // nchan returns nginx with the nchan module as a peer. Subscribers use WebSocket, and publishers
 // use HTTP with keep-alive. Subscribers read from the channel's buffer, so the buffer must hold as

@@ -68,19 +68,19 @@ CPU is the user and system time of the measured server, including the time for h
 
 // commonFlags are the flags that the measurements have in common.
 type commonFlags struct {
-	Subject   []string         `default:"gopush" help:"Servers to measure, one after the other: gopush (one node), cluster (several nodes and a redis-server; pushes go to the node that owns all keys), cluster-wrong (pushes go to a node that does not own the keys), cluster-spread (all nodes own keys, and one node gets the pushes), other (the binary given with --other), floor (a baseline written in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the Centrifuge library). Run make peers-deps to install the servers other than gopush."`
-	Other     string           `placeholder:"FILE" help:"Another gopush binary, such as an older version, to measure with --subject other."`
-	Nodes     int              `default:"3" help:"Number of nodes in a cluster. The subscribers are spread over all of them."`
-	Protocol  []bench.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,presence,presence-tls,devices,pusher,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. The protocols presence and devices are like centrifuge, but each subscriber has a JWT with its own user, and its key has presence (presence) or it names a device and acknowledges with pongs (devices). The protocol presence-tls is presence over TLS. With pusher, the subscribers use private channels and the publishers sign triggers, for the app 1 with the key bench and the secret not-secret-only-for-benchmarks; with --server, this measures any server of that protocol. With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
-	Store     bench.Store      `default:"default" enum:"default,memory,disk,redis,redis-disk,postgres" help:"Where gopush or Redis stores a message before it acknowledges the push: memory or disk. With the value redis, gopush or centrifuge stores the messages in a new redis-server without persistence, and with redis-disk in one that syncs every write. With postgres, gopush stores them in a new PostgreSQL server. By default, gopush uses the disk and Redis uses memory."`
-	Delay     time.Duration    `help:"With --store redis, redis-disk or postgres: the delay that a proxy adds to each round trip to the store, such as 1ms."`
-	Runs      int              `default:"3" help:"Number of runs. The table shows medians."`
-	Processes int              `placeholder:"N" help:"Number of processes for the subscribers. Default: as many as the limit of open files requires."`
-	JSON      bool             `name:"json" help:"Print the results of every run as JSON instead of a table."`
-	Server    string           `placeholder:"HOST:PORT" help:"Public address of a server that is already running on this machine. The command measures this server instead of starting a new one. Requires --admin and --pid."`
-	Admin     string           `placeholder:"HOST:PORT" help:"With --server: the server's admin address, which receives the pushes."`
-	Ops       string           `placeholder:"HOST:PORT" help:"With --server: the ops address of a gopush node, from which the command reads the number of allocations."`
-	PID       int              `name:"pid" placeholder:"PID" help:"With --server: the server's process ID."`
+	Subject   []string           `default:"gopush" help:"Servers to measure, one after the other: gopush (one node), cluster (several nodes and a redis-server; pushes go to the node that owns all keys), cluster-wrong (pushes go to a node that does not own the keys), cluster-spread (all nodes own keys, and one node gets the pushes), other (the binary given with --other), floor (a baseline written in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the Centrifuge library). Run make peers-deps to install the servers other than gopush."`
+	Other     string             `placeholder:"FILE" help:"Another gopush binary, such as an older version, to measure with --subject other."`
+	Nodes     int                `default:"3" help:"Number of nodes in a cluster. The subscribers are spread over all of them."`
+	Protocol  []measure.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,presence,presence-tls,devices,pusher,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. The protocols presence and devices are like centrifuge, but each subscriber has a JWT with its own user, and its key has presence (presence) or it names a device and acknowledges with pongs (devices). The protocol presence-tls is presence over TLS. With pusher, the subscribers use private channels and the publishers sign triggers, for the app 1 with the key bench and the secret not-secret-only-for-benchmarks; with --server, this measures any server of that protocol. With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
+	Store     measure.Store      `default:"default" enum:"default,memory,disk,redis,redis-disk,postgres" help:"Where gopush or Redis stores a message before it acknowledges the push: memory or disk. With the value redis, gopush or centrifuge stores the messages in a new redis-server without persistence, and with redis-disk in one that syncs every write. With postgres, gopush stores them in a new PostgreSQL server. By default, gopush uses the disk and Redis uses memory."`
+	Delay     time.Duration      `help:"With --store redis, redis-disk or postgres: the delay that a proxy adds to each round trip to the store, such as 1ms."`
+	Runs      int                `default:"3" help:"Number of runs. The table shows medians."`
+	Processes int                `placeholder:"N" help:"Number of processes for the subscribers. Default: as many as the limit of open files requires."`
+	JSON      bool               `name:"json" help:"Print the results of every run as JSON instead of a table."`
+	Server    string             `placeholder:"HOST:PORT" help:"Public address of a server that is already running on this machine. The command measures this server instead of starting a new one. Requires --admin and --pid."`
+	Admin     string             `placeholder:"HOST:PORT" help:"With --server: the server's admin address, which receives the pushes."`
+	Ops       string             `placeholder:"HOST:PORT" help:"With --server: the ops address of a gopush node, from which the command reads the number of allocations."`
+	PID       int                `name:"pid" placeholder:"PID" help:"With --server: the server's process ID."`
 }
 
 // check validates the flags. Each command calls it, because kong calls only the Validate method of
@@ -107,16 +107,16 @@ func checkAtLeast(flag string, value, minimum int) error {
 	return nil
 }
 
-// config converts the flags to a bench.Config. done erases the progress line.
-func (f *commonFlags) config(app *kong.Kong) (c bench.Config, done func(), err error) {
-	c = bench.Config{Runs: f.Runs, Processes: f.Processes, Subjects: f.subjects(), Nodes: f.Nodes, Store: f.Store, Delay: f.Delay, Other: f.Other}
+// config converts the flags to a measure.Config. done erases the progress line.
+func (f *commonFlags) config(app *kong.Kong) (c measure.Config, done func(), err error) {
+	c = measure.Config{Runs: f.Runs, Processes: f.Processes, Subjects: f.subjects(), Nodes: f.Nodes, Store: f.Store, Delay: f.Delay, Other: f.Other}
 	done = func() {}
 	if c.Worker, err = os.Executable(); err != nil {
 		return c, done, err
 	}
 	c.Binary = filepath.Join(filepath.Dir(c.Worker), "gopush")
 	if f.Server != "" {
-		c.Target = &bench.Target{Public: f.Server, Admin: f.Admin, Ops: f.Ops, PID: f.PID}
+		c.Target = &measure.Target{Public: f.Server, Admin: f.Admin, Ops: f.Ops, PID: f.PID}
 	}
 	if out := app.Stderr; isTerminal(out) {
 		c.Progress = func(what string) { fmt.Fprintf(out, "\r%s\x1b[K", what) }
@@ -150,7 +150,7 @@ func (f *commonFlags) subjects() (names []string) {
 func (f *commonFlags) librarySubjects() (names []string) {
 	for _, p := range f.Protocol {
 		name := "centrifuge"
-		if p.HasUsers() || p == bench.Deltas || p == bench.Filters {
+		if p.HasUsers() || p == measure.Deltas || p == measure.Filters {
 			name += " " + string(p)
 		}
 		if !slices.Contains(names, name) {
@@ -163,8 +163,8 @@ func (f *commonFlags) librarySubjects() (names []string) {
 // redisSubjects returns the subjects for a Redis server: "redis streams" if streams are selected,
 // and "redis" (SUBSCRIBE and PUBLISH) unless streams are selected without the redis protocol.
 func (f *commonFlags) redisSubjects() (names []string) {
-	streams := slices.Contains(f.Protocol, bench.Streams)
-	if !streams || slices.Contains(f.Protocol, bench.Redis) {
+	streams := slices.Contains(f.Protocol, measure.Streams)
+	if !streams || slices.Contains(f.Protocol, measure.Redis) {
 		names = append(names, "redis")
 	}
 	if streams {
@@ -177,7 +177,7 @@ func (f *commonFlags) redisSubjects() (names []string) {
 type tableWriter interface{ WriteTable(io.Writer) error }
 
 // printReport performs a measurement and prints its report.
-func (f *commonFlags) printReport(app *kong.Kong, run func(bench.Config) (tableWriter, error)) error {
+func (f *commonFlags) printReport(app *kong.Kong, run func(measure.Config) (tableWriter, error)) error {
 	cfg, done, err := f.config(app)
 	if err != nil {
 		return err
@@ -190,7 +190,7 @@ func (f *commonFlags) printReport(app *kong.Kong, run func(bench.Config) (tableW
 // print writes the report if the measurement ran to its end, even if its checks failed. It returns
 // err together with any write error.
 func (f *commonFlags) print(w io.Writer, r tableWriter, err error) error {
-	if err != nil && !errors.Is(err, bench.ErrFailed) {
+	if err != nil && !errors.Is(err, measure.ErrFailed) {
 		return err
 	}
 	if !f.JSON {
@@ -202,8 +202,8 @@ func (f *commonFlags) print(w io.Writer, r tableWriter, err error) error {
 }
 
 // checkWith validates the flags of a measurement that always uses the protocol p.
-func (f *commonFlags) checkWith(p bench.Protocol) error {
-	if len(f.Protocol) != 1 || f.Protocol[0] != bench.TCP && f.Protocol[0] != p {
+func (f *commonFlags) checkWith(p measure.Protocol) error {
+	if len(f.Protocol) != 1 || f.Protocol[0] != measure.TCP && f.Protocol[0] != p {
 		return fmt.Errorf("--protocol=%v: this load always uses the protocol %s", f.Protocol, p)
 	}
 	f.Protocol[0] = p

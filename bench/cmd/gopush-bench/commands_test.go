@@ -21,7 +21,7 @@ func (r fakeReport) WriteTable(w io.Writer) error {
 
 func TestBenchPrintsReportAndFailsAfterFailedCheck(t *testing.T) {
 	t.Parallel()
-	failed := fmt.Errorf("%w: 3 lost", bench.ErrFailed)
+	failed := fmt.Errorf("%w: 3 lost", measure.ErrFailed)
 	for _, tt := range []struct {
 		name string
 		json bool
@@ -47,15 +47,15 @@ func TestSubjectsCombineServersAndProtocols(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		servers   []string
-		protocols []bench.Protocol
+		protocols []measure.Protocol
 		want      string
 	}{
-		{[]string{"gopush", "redis", "nats"}, []bench.Protocol{bench.TCP}, "gopush tcp, redis, nats"},
-		{[]string{"floor", "gopush"}, []bench.Protocol{bench.TCP, bench.WebSocket}, "floor, gopush tcp, gopush ws"},
-		{[]string{"gopush", "redis"}, []bench.Protocol{bench.Redis}, "gopush redis, redis"},
-		{[]string{"redis", "gopush"}, []bench.Protocol{bench.Streams}, "redis streams, gopush streams"},
-		{[]string{"redis"}, []bench.Protocol{bench.Redis, bench.Streams}, "redis, redis streams"},
-		{[]string{"centrifuge"}, []bench.Protocol{bench.TCP, bench.Centrifuge, bench.Presence}, "centrifuge, centrifuge presence"},
+		{[]string{"gopush", "redis", "nats"}, []measure.Protocol{measure.TCP}, "gopush tcp, redis, nats"},
+		{[]string{"floor", "gopush"}, []measure.Protocol{measure.TCP, measure.WebSocket}, "floor, gopush tcp, gopush ws"},
+		{[]string{"gopush", "redis"}, []measure.Protocol{measure.Redis}, "gopush redis, redis"},
+		{[]string{"redis", "gopush"}, []measure.Protocol{measure.Streams}, "redis streams, gopush streams"},
+		{[]string{"redis"}, []measure.Protocol{measure.Redis, measure.Streams}, "redis, redis streams"},
+		{[]string{"centrifuge"}, []measure.Protocol{measure.TCP, measure.Centrifuge, measure.Presence}, "centrifuge, centrifuge presence"},
 	} {
 		f := commonFlags{Subject: tt.servers, Protocol: tt.protocols}
 		if got := strings.Join(f.subjects(), ", "); got != tt.want {

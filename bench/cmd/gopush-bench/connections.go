@@ -36,8 +36,8 @@ func (b *idleCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *idleCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		return bench.Idle(ctx, bench.IdleConfig{Config: cfg, Steps: b.Steps})
+	return b.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		return measure.Idle(ctx, measure.IdleConfig{Config: cfg, Steps: b.Steps})
 	})
 }
 
@@ -66,8 +66,8 @@ func (b *connectCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *connectCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		return bench.Connect(ctx, bench.ConnectConfig{Config: cfg, Connections: b.Connections, Rate: b.Rate})
+	return b.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		return measure.Connect(ctx, measure.ConnectConfig{Config: cfg, Connections: b.Connections, Rate: b.Rate})
 	})
 }
 
@@ -90,13 +90,13 @@ func (*resumeCmd) Help() string {
 // Validate checks the flags. It is called by kong.
 func (b *resumeCmd) Validate() error {
 	return errors.Join(b.commonFlags.check(), checkAtLeast("connections", b.Connections, 1),
-		checkAtLeast("backlog", b.Backlog, 1), checkAtLeast("size", b.Size, bench.MinPayload))
+		checkAtLeast("backlog", b.Backlog, 1), checkAtLeast("size", b.Size, measure.MinPayload))
 }
 
 // Run performs the measurement and prints the report.
 func (b *resumeCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		return bench.Resume(ctx, bench.ResumeConfig{
+	return b.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		return measure.Resume(ctx, measure.ResumeConfig{
 			Config: cfg, Connections: b.Connections, Backlog: b.Backlog, Size: b.Size,
 		})
 	})
@@ -106,5 +106,5 @@ type workerCmd struct{}
 
 // Run executes the commands that the parent process sends on standard input.
 func (*workerCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return bench.RunWorker(ctx, os.Stdin, app.Stdout)
+	return measure.RunWorker(ctx, os.Stdin, app.Stdout)
 }

@@ -32,13 +32,13 @@ func (b *copyCmd) Validate() error {
 	if len(b.Keys) == 0 || b.Keys[0] < 1 || !slices.IsSorted(b.Keys) {
 		return fmt.Errorf("--keys=%v: want positive numbers in ascending order", b.Keys)
 	}
-	return errors.Join(checkAtLeast("per-key", b.PerKey, 1), checkAtLeast("size", b.Size, bench.MinPayload))
+	return errors.Join(checkAtLeast("per-key", b.PerKey, 1), checkAtLeast("size", b.Size, measure.MinPayload))
 }
 
 // Run performs the measurement and prints the report.
 func (b *copyCmd) Run(ctx context.Context, app *kong.Kong) error {
 	flags := commonFlags{Runs: 1, JSON: b.JSON}
-	return flags.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		return bench.Copy(ctx, bench.CopyConfig{Config: cfg, Keys: b.Keys, PerKey: b.PerKey, Size: b.Size})
+	return flags.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		return measure.Copy(ctx, measure.CopyConfig{Config: cfg, Keys: b.Keys, PerKey: b.PerKey, Size: b.Size})
 	})
 }

@@ -30,12 +30,12 @@ func (b *deadlinesCmd) Validate() error {
 	if b.Lead <= 0 {
 		return fmt.Errorf("--lead=%s: want a positive duration", b.Lead)
 	}
-	return errors.Join(b.checkWith(bench.Devices), checkAtLeast("keys", b.Keys, 1))
+	return errors.Join(b.checkWith(measure.Devices), checkAtLeast("keys", b.Keys, 1))
 }
 
 // Run performs the measurement and prints the report.
 func (b *deadlinesCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(c bench.Config) (tableWriter, error) {
-		return bench.Deadlines(ctx, bench.DeadlinesConfig{Config: c, Keys: b.Keys, Lead: b.Lead})
+	return b.printReport(app, func(c measure.Config) (tableWriter, error) {
+		return measure.Deadlines(ctx, measure.DeadlinesConfig{Config: c, Keys: b.Keys, Lead: b.Lead})
 	})
 }

@@ -43,14 +43,14 @@ func (b *failoverCmd) Validate() error {
 		return fmt.Errorf("--session-timeout=%v: want at least 1s", time.Duration(b.SessionTimeout))
 	}
 	return errors.Join(checkAtLeast("runs", b.Runs, 1), checkAtLeast("nodes", b.Nodes, 2), checkAtLeast("connections", b.Connections, 1),
-		checkAtLeast("publishers", b.Publishers, 1), checkAtLeast("size", b.Size, bench.MinPayload))
+		checkAtLeast("publishers", b.Publishers, 1), checkAtLeast("size", b.Size, measure.MinPayload))
 }
 
 // Run performs the measurement and prints the report.
 func (b *failoverCmd) Run(ctx context.Context, app *kong.Kong) error {
 	flags := commonFlags{Runs: b.Runs, Nodes: b.Nodes, JSON: b.JSON}
-	return flags.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		return bench.Failover(ctx, bench.FailoverConfig{
+	return flags.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		return measure.Failover(ctx, measure.FailoverConfig{
 			Config: cfg, Registries: b.Registry, StopMethods: b.End, Session: time.Duration(b.SessionTimeout),
 			Connections: b.Connections, Publishers: b.Publishers, Size: b.Size,
 		})

@@ -37,20 +37,20 @@ With --store postgres, each run also writes the same workload with plain INSERTs
 
 // Validate checks the flags. It is called by kong.
 func (b *keysCmd) Validate() error {
-	if b.Store == bench.DefaultStore {
-		b.Store = bench.InRedis
+	if b.Store == measure.DefaultStore {
+		b.Store = measure.InRedis
 	}
 	if b.Duration <= 0 || b.Pause < 0 {
 		return errors.New("--duration must be positive, and --pause must not be negative")
 	}
 	return errors.Join(b.check(), checkAtLeast("keys", b.Keys, 1), checkAtLeast("in-flight", b.InFlight, 1),
-		checkAtLeast("batch", b.Batch, 1), checkAtLeast("size", b.Size, bench.MinPayload))
+		checkAtLeast("batch", b.Batch, 1), checkAtLeast("size", b.Size, measure.MinPayload))
 }
 
 // Run performs the measurement and prints the report.
 func (b *keysCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		return bench.Keys(ctx, bench.KeysConfig{
+	return b.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		return measure.Keys(ctx, measure.KeysConfig{
 			Config: cfg, Keys: b.Keys, InFlight: b.InFlight, Batch: b.Batch, Size: b.Size, Duration: b.Duration, Pause: b.Pause,
 		})
 	})

@@ -21,11 +21,11 @@ type loadFlags struct {
 
 // check validates the flags.
 func (l *loadFlags) check() error {
-	return errors.Join(checkAtLeast("messages", l.Messages, 0), checkAtLeast("size", l.Size, bench.MinPayload), checkAtLeast("batch", l.Batch, 1))
+	return errors.Join(checkAtLeast("messages", l.Messages, 0), checkAtLeast("size", l.Size, measure.MinPayload), checkAtLeast("batch", l.Batch, 1))
 }
 
 // applyTo copies the flags to c. messages is the default for --messages.
-func (l *loadFlags) applyTo(c *bench.LoadConfig, messages int) {
+func (l *loadFlags) applyTo(c *measure.LoadConfig, messages int) {
 	c.Messages, c.Size, c.Batch = l.Messages, l.Size, l.Batch
 	if c.Messages == 0 {
 		c.Messages = messages
@@ -62,8 +62,8 @@ func (b *broadcastCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *broadcastCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		c := bench.LoadConfig{
+	return b.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		c := measure.LoadConfig{
 			Config: cfg, Shared: true, Connections: b.Connections, Publishers: 1, Pipelined: b.Pipelined, Window: b.Window, Rate: b.Rate,
 			Expire: b.Expire,
 		}
@@ -72,7 +72,7 @@ func (b *broadcastCmd) Run(ctx context.Context, app *kong.Kong) error {
 		if c.Rate > 0 {
 			c.Window = 0
 		}
-		return bench.Load(ctx, c)
+		return measure.Load(ctx, c)
 	})
 }
 
@@ -129,8 +129,8 @@ func (b *unicastCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *unicastCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		c := bench.LoadConfig{
+	return b.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		c := measure.LoadConfig{
 			Config: cfg, Connections: b.Connections, Publishers: b.Publishers, Pipelined: b.Pipelined,
 			Random: b.Random, Expire: b.Expire, Window: b.Window, Rate: b.Rate,
 		}
@@ -139,7 +139,7 @@ func (b *unicastCmd) Run(ctx context.Context, app *kong.Kong) error {
 		if c.Rate > 0 {
 			c.Window = 0
 		}
-		return bench.Load(ctx, c)
+		return measure.Load(ctx, c)
 	})
 }
 
@@ -177,13 +177,13 @@ func (b *mixedCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *mixedCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		c := bench.LoadConfig{
+	return b.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		c := measure.LoadConfig{
 			Config: cfg, Connections: b.Connections, Publishers: b.Publishers, Expire: b.Expire,
 			Rate: b.Rate, Churn: b.Churn, OfflineTime: b.Away,
 		}
 		const seconds = 10
 		b.applyTo(&c, int(seconds*b.Rate))
-		return bench.Load(ctx, c)
+		return measure.Load(ctx, c)
 	})
 }

@@ -11,7 +11,7 @@ import (
 )
 
 type outboxCmd struct {
-	Store    bench.Store   `default:"postgres" enum:"postgres,disk,memory" help:"Store of the node: postgres (the database that has the outbox), disk or memory."`
+	Store    measure.Store `default:"postgres" enum:"postgres,disk,memory" help:"Store of the node: postgres (the database that has the outbox), disk or memory."`
 	Clients  int           `short:"p" default:"16" help:"Number of database connections that commit, each with one transaction in flight."`
 	Keys     int           `short:"k" default:"10000" help:"Number of keys. Each transaction chooses one of them at random."`
 	Delay    time.Duration `help:"Delay that a proxy adds to each round trip to PostgreSQL, for the clients and the node."`
@@ -37,7 +37,7 @@ func (b *outboxCmd) Validate() error {
 	if b.Pause <= 0 || b.Duration < time.Millisecond || b.Delay < 0 {
 		return errors.New("--pause must be positive, --duration must be at least 1ms, and --delay must not be negative")
 	}
-	return errors.Join(checkAtLeast("runs", b.Runs, 1), checkAtLeast("size", b.Size, bench.MinPayload),
+	return errors.Join(checkAtLeast("runs", b.Runs, 1), checkAtLeast("size", b.Size, measure.MinPayload),
 		checkAtLeast("clients", b.Clients, 1), checkAtLeast("keys", b.Keys, 1), checkAtLeast("messages", b.Messages, 1))
 }
 
@@ -54,7 +54,7 @@ func (b *outboxCmd) Run(ctx context.Context, app *kong.Kong) error {
 		live = app.Stderr
 	}
 
-	report, err := bench.Outbox(ctx, bench.OutboxConfig{
+	report, err := measure.Outbox(ctx, measure.OutboxConfig{
 		Config: c, Clients: b.Clients, Keys: b.Keys, Size: b.Size, Duration: b.Duration,
 		Messages: b.Messages, Pause: b.Pause, Live: live,
 	})

@@ -26,8 +26,8 @@ func (*roomCmd) Help() string {
 
 // Validate checks the flags. It is called by kong.
 func (b *roomCmd) Validate() error {
-	if b.Store == bench.DefaultStore {
-		b.Store = bench.InRedis
+	if b.Store == measure.DefaultStore {
+		b.Store = measure.InRedis
 	}
 	switch {
 	case !b.Store.IsShared():
@@ -35,12 +35,12 @@ func (b *roomCmd) Validate() error {
 	case len(b.Members) != 2:
 		return errors.New("--members: want two numbers, such as 5000,50000")
 	}
-	return errors.Join(b.checkWith(bench.Devices), checkAtLeast("members", min(b.Members[0], b.Members[1]), 1))
+	return errors.Join(b.checkWith(measure.Devices), checkAtLeast("members", min(b.Members[0], b.Members[1]), 1))
 }
 
 // Run performs the measurement and prints the report.
 func (b *roomCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(c bench.Config) (tableWriter, error) {
-		return bench.Room(ctx, bench.RoomConfig{Config: c, Small: b.Members[0], Large: b.Members[1]})
+	return b.printReport(app, func(c measure.Config) (tableWriter, error) {
+		return measure.Room(ctx, measure.RoomConfig{Config: c, Small: b.Members[0], Large: b.Members[1]})
 	})
 }

@@ -36,13 +36,13 @@ func (b *storeCmd) Validate() error {
 
 // Run performs the measurement and prints the report.
 func (b *storeCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.printReport(app, func(cfg bench.Config) (tableWriter, error) {
-		c := bench.StoreConfig{
+	return b.printReport(app, func(cfg measure.Config) (tableWriter, error) {
+		c := measure.StoreConfig{
 			Config: cfg, Keys: b.Keys, Publishers: b.Publishers, Batch: b.Batch, Messages: b.Messages, Size: b.Size,
 		}
 		if c.Messages == 0 {
 			c.Messages = 50_000
 		}
-		return bench.Stored(ctx, c)
+		return measure.Stored(ctx, c)
 	})
 }

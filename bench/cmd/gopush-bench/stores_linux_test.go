@@ -38,13 +38,13 @@ func TestKeysCountsThePushesInEachStore(t *testing.T) {
 		t.Run(strings.Fields(store)[0], func(t *testing.T) {
 			need(t)
 			t.Parallel()
-			var report bench.KeysReport
+			var report measure.KeysReport
 			runBench(t, "keys -k 100 -p 6 --batch 4 --runs 1 --duration 50ms --store "+store, &report)
 			run := report.Runs[0]
 			if run.Acknowledged < 12 || run.Tally.Received != run.Acknowledged {
 				t.Errorf("%d pushes were acknowledged and %d counted, want the same number, at least 12", run.Acknowledged, run.Tally.Received)
 			}
-			if report.Store == bench.InPostgres && (run.PostgresCPUPerPush <= 0 || run.Baseline == nil || run.Baseline.PushesPerSecond <= 0) {
+			if report.Store == measure.InPostgres && (run.PostgresCPUPerPush <= 0 || run.Baseline == nil || run.Baseline.PushesPerSecond <= 0) {
 				t.Errorf("the CPU time of PostgreSQL or the baseline is missing in %+v", run)
 			}
 		})
@@ -56,7 +56,7 @@ func TestOutboxReportsEachResult(t *testing.T) {
 	t.Parallel()
 	var report struct {
 		Results map[string]float64
-		Tally   bench.Tally
+		Tally   measure.Tally
 	}
 	runBench(t, "outbox -k 10 -p 2 -m 3 --pause 5ms --runs 2 --duration 20ms", &report)
 	for _, name := range []string{"latency_p50_ms", "insert_ratio", "backlog", "drain_seconds"} {
@@ -72,7 +72,7 @@ func TestOutboxReportsEachResult(t *testing.T) {
 func TestCopyFindsEveryKeyInPostgres(t *testing.T) {
 	server.NeedPostgres(t)
 	t.Parallel()
-	var report bench.CopyReport
+	var report measure.CopyReport
 	runBench(t, "copy --keys 100,300", &report)
 	if len(report.Steps) != 2 || report.Steps[1].Keys != 300 || report.Steps[1].MessagesPerSecond <= 0 {
 		t.Errorf("the report is %+v, want a rate for 100 and for 300 keys", report)

@@ -9,8 +9,8 @@ import (
 	"gopush/bench/measure"
 )
 
-// benchOneKeyFlags holds the flags that the loads for deltas and for filters have in common.
-type benchOneKeyFlags struct {
+// oneKeyFlags holds the flags that the loads for deltas and for filters have in common.
+type oneKeyFlags struct {
 	commonFlags
 	Connections int `short:"n" default:"10000" help:"Number of subscribers. All of them subscribe to the same key."`
 	Window      int `default:"1" help:"Number of messages in flight. With 1, a message is pushed when the previous message has been delivered."`
@@ -18,23 +18,23 @@ type benchOneKeyFlags struct {
 
 // checkWith validates the flags, and selects the protocol p. The default store is memory, which is
 // also that of the Centrifuge library.
-func (f *benchOneKeyFlags) checkWith(p bench.Protocol, minConnections int) error {
-	if f.Store == bench.DefaultStore {
-		f.Store = bench.Memory
+func (f *oneKeyFlags) checkWith(p measure.Protocol, minConnections int) error {
+	if f.Store == measure.DefaultStore {
+		f.Store = measure.Memory
 	}
 	return errors.Join(f.commonFlags.checkWith(p), checkAtLeast("connections", f.Connections, minConnections), checkAtLeast("window", f.Window, 1))
 }
 
 // measure completes the load c with the flags, measures it and prints the report.
-func (f *benchOneKeyFlags) measure(ctx context.Context, app *kong.Kong, c bench.LoadConfig) error {
-	return f.printReport(app, func(cfg bench.Config) (tableWriter, error) {
+func (f *oneKeyFlags) measure(ctx context.Context, app *kong.Kong, c measure.LoadConfig) error {
+	return f.printReport(app, func(cfg measure.Config) (tableWriter, error) {
 		c.Config, c.Shared, c.Connections, c.Window, c.Publishers, c.Batch = cfg, true, f.Connections, f.Window, 1, 1
-		return bench.Load(ctx, c)
+		return measure.Load(ctx, c)
 	})
 }
 
 type deltasCmd struct {
-	benchOneKeyFlags
+	oneKeyFlags
 	Messages int `short:"m" default:"50" help:"Number of messages per run."`
 	Size     int `default:"4096" help:"Size of the document in bytes."`
 }
@@ -49,16 +49,16 @@ func (*deltasCmd) Help() string {
 
 // Validate checks the flags. It is called by kong.
 func (b *deltasCmd) Validate() error {
-	return errors.Join(b.checkWith(bench.Deltas, 1), checkAtLeast("messages", b.Messages, 1), checkAtLeast("size", b.Size, bench.MinDocument))
+	return errors.Join(b.checkWith(measure.Deltas, 1), checkAtLeast("messages", b.Messages, 1), checkAtLeast("size", b.Size, measure.MinDocument))
 }
 
 // Run performs the measurement and prints the report.
 func (b *deltasCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.measure(ctx, app, bench.LoadConfig{Messages: b.Messages, Size: b.Size, Expire: 3600})
+	return b.measure(ctx, app, measure.LoadConfig{Messages: b.Messages, Size: b.Size, Expire: 3600})
 }
 
 type filtersCmd struct {
-	benchOneKeyFlags
+	oneKeyFlags
 	Messages int `short:"m" default:"2000" help:"Number of messages per run."`
 	Size     int `default:"128" help:"Size of a payload in bytes."`
 	Expire   int `placeholder:"SECONDS" help:"Store the messages for this time, and read them back at the end. Default: do not store them."`
@@ -74,11 +74,11 @@ func (*filtersCmd) Help() string {
 
 // Validate checks the flags. It is called by kong.
 func (b *filtersCmd) Validate() error {
-	return errors.Join(b.checkWith(bench.Filters, bench.FilterCount*max(b.Processes, 1)),
-		checkAtLeast("messages", b.Messages, 1), checkAtLeast("size", b.Size, bench.MinPayload), checkAtLeast("expire", b.Expire, 0))
+	return errors.Join(b.checkWith(measure.Filters, measure.FilterCount*max(b.Processes, 1)),
+		checkAtLeast("messages", b.Messages, 1), checkAtLeast("size", b.Size, measure.MinPayload), checkAtLeast("expire", b.Expire, 0))
 }
 
 // Run performs the measurement and prints the report.
 func (b *filtersCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return b.measure(ctx, app, bench.LoadConfig{Messages: b.Messages, Size: b.Size, Expire: b.Expire})
+	return b.measure(ctx, app, measure.LoadConfig{Messages: b.Messages, Size: b.Size, Expire: b.Expire})
 }
