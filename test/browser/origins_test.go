@@ -21,9 +21,9 @@ func serveEmptyPage(t *testing.T) *httptest.Server {
 	return server
 }
 
-// Any page that is served from this machine can read from a node on loopback, and so can a script
-// in the developer console of an empty tab. A web site can do so only if allowed_origins names it,
-// or the node is explicitly open to everybody.
+// Any page that is served from this machine can read from a node on loopback. A web site, or a page
+// without an origin, can do so only if allowed_origins names it, or the node is explicitly open to
+// everybody.
 func TestLoopbackNodeAllowsOnlyLocalPages(t *testing.T) {
 	forEachBrowser(t, testLoopbackNodeAllowsOnlyLocalPages)
 }
@@ -49,7 +49,8 @@ func testLoopbackNodeAllowsOnlyLocalPages(t *testing.T, b *browser) {
 		flags []string
 		reads []string
 	}{
-		{"by default", nil, []string{"console", "file", "address", "localhost"}},
+		{"by default", nil, []string{"address", "localhost"}},
+		{"without an origin", []string{"--allowed-origins", "null,file://"}, []string{"console", "file"}},
 		{"allowed", []string{"--allowed-origins", "http://site.example" + port}, []string{"web site"}},
 		{"explicitly open", []string{"--public-without-auth"}, []string{"console", "file", "address", "localhost", "web site"}},
 	} {
@@ -97,8 +98,8 @@ func TestDNSRebindingIsRejected(t *testing.T) {
 			// A page can add this header to requests for its own site.
 			for _, field := range []string{"", "X-Forwarded-For: 127.0.0.1\r\n"} {
 				_, body := testkit.Dial(t, n.Public[0]).RoundTrip("GET /1/msg/get?k=k&m=0 HTTP/1.1\r\nHost: " + host + "\r\n" + field + "\r\n")
-				if got := strings.Contains(body, "secret"); got != reads {
-					t.Errorf("asked as %s with %q it answers %s, want the message: %v", host, field, body, reads)
+				if got, want := strings.Contains(body, "secret"), reads && field == ""; got != want {
+					t.Errorf("asked as %s with %q it answers %s, want the message: %v", host, field, body, want)
 				}
 			}
 		}
