@@ -35,6 +35,7 @@ func TestPrintedHooksAndKeysHaveNoSecrets(t *testing.T) {
 	t.Parallel()
 	c, err := loadNamespaces(t, `hooks.rpc_by_prefix = ["a:=http://backend/rpc?key=hidden"]
 		subscription_jwt.hmac_secret = "a hidden secret of 27 bytes"
+		subscription_jwt.audience = "*"
 		subscription_jwt.jwks_url = "https://backend/keys?key=hidden"
 		namespace = [{prefix = "a:", subscribe_hook = "http://backend/subscribe?key=hidden"}]`)
 	if err != nil {

@@ -49,7 +49,7 @@ func (s setting) canOpenKeys(running, next *Config) bool {
 		// A new check must apply together with a new signing key, so only its removal waits.
 		_, name, _ := strings.Cut(s.name, ".")
 		isCheck := name == "audience" || name == "issuer" || name == "require_user"
-		return isCheck && s.value(next).IsZero()
+		return isCheck && s.value(next).IsZero() || name == "audience" && s.value(next).String() == anyAudience
 	}
 	return false
 }

@@ -54,7 +54,7 @@ func TestHoldBackWithdrawsRemovedSecrets(t *testing.T) {
 	t.Parallel()
 	const leaked = "0123456789abcdef0123456789abcdef"
 	running := load(t, []string{
-		"--jwt.hmac-secret=" + leaked, "--jwt.jwks-url=http://127.0.0.1:1", "--subscription-jwt.hmac-secret=" + leaked,
+		"--jwt.hmac-secret=" + leaked, "--jwt.jwks-url=http://127.0.0.1:1", "--jwt.audience=*", "--subscription-jwt.hmac-secret=" + leaked,
 		`--pusher=[{"id":"1","key":"k","secret":"` + leaked + `","old_secret":"` + leaked + `0"}]`,
 	})
 	got := config.HoldBack(running, load(t, nil))

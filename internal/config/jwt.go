@@ -62,6 +62,11 @@ func (c *Config) checkJWT(add func(name, text string)) {
 		if u, err := url.Parse(s.jwksURL); s.jwksURL != "" && (err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http") {
 			add(s.name+".jwks_url", "must be https://HOST/PATH, or http://HOST/PATH in a network that you trust; a file with a JWK Set belongs in "+s.name+".public_key")
 		}
+		// RFC 8725, section 3.9, requires checking the audience if an issuer serves several
+		// applications.
+		if s.jwksURL != "" && s.audience == "" {
+			add(s.name+".audience", fmt.Sprintf(missingAudience, s.name))
+		}
 		const missing = "missing: %[1]s are for JWTs; set it, %[2]s.public_key or %[2]s.jwks_url, or leave them out"
 		if s.audience+s.issuer != "" && !s.hasKeys() {
 			add(s.name+".hmac_secret", fmt.Sprintf(missing, s.name+".audience and "+s.name+".issuer", s.name))
@@ -71,6 +76,12 @@ func (c *Config) checkJWT(add func(name, text string)) {
 		}
 	}
 }
+
+// anyAudience is the value of jwt.audience with which an operator accepts tokens for any audience.
+const anyAudience = "*"
+
+const missingAudience = `missing: with %[1]s.jwks_url alone, the node would accept the tokens that the identity provider signs for other applications; ` +
+	`set %[1]s.audience to the claim aud of the tokens for this one, or %[1]s.audience = "*" if the provider signs tokens for no other`
 
 // JWTSettings holds the settings of the section jwt or subscription_jwt, with the content of the
 // files that they name. Fields that are not configured are empty.
@@ -110,6 +121,9 @@ func (s jwtSection) read(allowsShort bool) (JWTSettings, error) {
 	public, err := s.readPublicKey()
 	if err != nil {
 		return JWTSettings{}, fmt.Errorf("%s.public_key: %w", s.name, err)
+	}
+	if s.audience == anyAudience {
+		s.audience = ""
 	}
 	return JWTSettings{[]byte(s.secrets[0].secret), []byte(s.secrets[1].secret), public, s.jwksURL, s.audience, s.issuer, s.userClaim}, nil
 }
@@ -199,12 +213,6 @@ func (c Config) AccessWarnings() (found Mistakes) {
 
 // warn adds the warnings about the section s.
 func (s jwtSection) warn(allowsShort bool, add func(setting, text string)) {
-	// RFC 8725, section 3.9, requires checking the audience if an issuer serves several
-	// applications.
-	if s.jwksURL != "" && s.audience == "" {
-		add(s.name+".jwks_url", "without "+s.name+".audience, the node accepts tokens that the identity provider has signed for other applications; "+
-			"set "+s.name+".audience to the claim aud of the tokens for this one")
-	}
 	for _, secret := range s.secrets {
 		if current := secret; current.readFile(allowsShort) == nil {
 			secret = current // The file may have changed since the configuration was loaded.

@@ -31,7 +31,6 @@ func TestAccessWarnings(t *testing.T) {
 		environ []string
 		want    string
 	}{
-		{[]string{"GOPUSH_JWT_JWKS_URL=https://login.example.com/keys"}, "without jwt.audience"},
 		{[]string{"GOPUSH_JWT_JWKS_URL=https://login.example.com/keys", "GOPUSH_JWT_AUDIENCE=push"}, ""},
 		{[]string{"GOPUSH_AUTH=token", "GOPUSH_RULES=a=subscribe:users"}, "no client is a user"},
 		{[]string{"GOPUSH_AUTH=token", "GOPUSH_RULES=a=subscribe:token"}, ""},

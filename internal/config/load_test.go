@@ -122,7 +122,7 @@ func TestEachMistakeNamesItsSetting(t *testing.T) {
 		{"no file with the secret for JWTs", "[jwt]\nhmac_secret_file = '/no/secret'", nil, nil, "jwt.hmac_secret (jwt.hmac_secret_file): open /no/secret"},
 		{"no public key", "[jwt]\npublic_key = '/no/key'", nil, nil, `jwt.public_key = "/no/key" (FILE:2): open /no/key`},
 		{"invalid public key", "", nil, []string{"--jwt.public-key=load_test.go"}, `jwt.public_key = "load_test.go" (--jwt.public-key): it contains no public key or certificate`},
-		{"JWKS URL without a scheme", "", nil, []string{"--jwt.jwks-url=example.com/keys"}, `jwt.jwks_url = "example.com/keys" (--jwt.jwks-url): must be https://HOST/PATH`},
+		{"JWKS URL without a scheme", "", nil, []string{"--jwt.jwks-url=example.com/keys", "--jwt.audience=shop"}, `jwt.jwks_url = "example.com/keys" (--jwt.jwks-url): must be https://HOST/PATH`},
 		{"audience without keys", "jwt.audience = 'push'", nil, nil, "jwt.hmac_secret: missing"},
 		{"network", "trusted_networks = ['10.0.0.1']", nil, nil, `trusted_networks = "10.0.0.1" (FILE:1): a network is ADDRESS/BITS`},
 		{"PROXY header required without trusted proxies", "", nil, []string{"--proxy-protocol=required"}, "proxy_protocol = \"required\" (--proxy-protocol): needs trusted_proxies"},

@@ -17,7 +17,7 @@ func TestSpaceAndQuotesAroundValueAreIgnored(t *testing.T) {
 	t.Parallel()
 	value := map[string]string{
 		"MAX_ARGUMENTS": "100", "API_KEYS_ON_LOOPBACK": "true", "LOG_LEVEL": "debug", "LOG_FORMAT": "json", "MAX_MESSAGE_BYTES": "2MiB", "DEFAULT_EXPIRE": "12h",
-		"API_KEYS_FILE": writeFile(t, "keys", "web:secret-of-web"), "JWT_JWKS_URL": "https://login.example.com/jwks.json",
+		"API_KEYS_FILE": writeFile(t, "keys", "web:secret-of-web"), "HOOKS_CONNECT": "https://app.example.com/connect",
 		"ALLOWED_ORIGINS": "https://a.example", "TRUSTED_PROXIES": "10.0.0.5/32", "ADVERTISE_TCP": "push.example.com:6969", "PUBLIC": "127.0.0.1:1",
 	}
 	load := func(around string) config.Config {

@@ -95,6 +95,7 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 	}
 	old, kept := newSigningKey(t), newSigningKey(t)
 	url, publish := startKeySetServer(t, old, kept)
+	provider := fmt.Sprintf("jwt.jwks_url = %q\njwt.audience = '*'", url)
 	inline := func(keys string) string { return fmt.Sprintf("jwt.public_key = %q\n", keys) }
 	for name, tt := range map[string]struct {
 		before, after string // the configuration file before and after the reload
@@ -105,7 +106,7 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 			fmt.Sprintf("jwt.hmac_secret = %q\njwt.old_hmac_secret = %q", testkit.JWTSecret, testkit.JWTSecret+"!"), fmt.Sprintf("jwt.hmac_secret = %q", testkit.JWTSecret),
 			withSecret(testkit.JWTSecret + "!"), withSecret(testkit.JWTSecret),
 		},
-		"key set":  {fmt.Sprintf("jwt.jwks_url = %q", url), fmt.Sprintf("jwt.jwks_url = %q", url), old.sign, kept.sign},
+		"key set":  {provider, provider, old.sign, kept.sign},
 		"audience": {inline(kept.pem()), inline(kept.pem()) + `jwt.audience = "push"`, withClaim(kept, "aud", "blog"), withClaim(kept, "aud", "push")},
 		"issuer":   {inline(kept.pem()), inline(kept.pem()) + `jwt.issuer = "shop"`, withClaim(kept, "iss", "blog"), withClaim(kept, "iss", "shop")},
 	} {
@@ -192,8 +193,8 @@ func TestStatusReportsProblemsWithJWTKeys(t *testing.T) {
 	t.Parallel()
 	url, publish := startKeySetServer(t)
 	publish("<html>")
-	n := testkit.StartNode(t, "--store=memory", "--auth=token", "--jwt.jwks-url", url+"/keys?key=hunter2")
-	n.ExpectProblems("token_keys_fail", "risky_setting")
+	n := testkit.StartNode(t, "--store=memory", "--auth=token", "--jwt.audience=*", "--jwt.jwks-url", url+"/keys?key=hunter2")
+	n.ExpectProblems("token_keys_fail")
 	key := newSigningKey(t)
 	redis := testkit.Dial(t, n.Public[0])
 	redis.Send(testkit.EncodeCommand("AUTH", "k", key.sign(signer.MapClaims{"channel": "k"})))
@@ -204,13 +205,13 @@ func TestStatusReportsProblemsWithJWTKeys(t *testing.T) {
 	}
 	status := fmt.Sprint(n.Status().Problems)
 	for _, text := range []string{status, n.Stderr.String()} {
-		if !strings.Contains(text, "not valid JSON") || !strings.Contains(text, "without jwt.audience") || strings.Contains(text, "hunter2") {
-			t.Errorf("want both causes and no secret in:\n%s", text)
+		if !strings.Contains(text, "not valid JSON") || strings.Contains(text, "hunter2") {
+			t.Errorf("want the cause and no secret in:\n%s", text)
 		}
 	}
 	publish(keySet(key))
 	n.Subscribe("k", key.sign(signer.MapClaims{"channel": "k"}))
-	n.ExpectProblems("risky_setting")
+	n.ExpectProblems()
 }
 
 // The debug log and the command "gopush why" say why a JWT was refused, in every protocol.

@@ -90,7 +90,7 @@ func TestJWTsOfAnIdentityProvider(t *testing.T) {
 		}
 		return text
 	}
-	n := testkit.StartNode(t, "--store=memory", "--auth=token", "--jwt.jwks-url", provider.URL)
+	n := testkit.StartNode(t, "--store=memory", "--auth=token", "--jwt.audience=*", "--jwt.jwks-url", provider.URL)
 	p := testkit.Dial(t, n.Public[0])
 	p.Send(testkit.EncodeCommand("sub", "k", "60", sign("now")))
 	p.Expect("+h\r\n")

@@ -104,7 +104,7 @@ func TestOptionsAreTranslated(t *testing.T) {
 		{`{"port": "9000", "internal_port": 9001}`, "", `public = [":9000"]`, "admin ="},
 		{"", "CENTRIFUGO_ENGINE_TYPE=redis;CENTRIFUGO_ENGINE_REDIS_ADDRESS=tcp://r.example:6380", `["r.example:6380"]`, ""},
 		{`{"token_hmac_secret_key": 12345}`, "", "allow_short_secrets = true", ""},
-		{`{"token_hmac_secret_key": "old", "token_jwks_public_endpoint": "https://login.example/keys"}`, "", "jwt.jwks_url", "hmac"},
+		{`{"token_hmac_secret_key": "old", "token_jwks_public_endpoint": "https://login.example/keys", "token_audience": "a"}`, "", "jwt.jwks_url", "hmac"},
 		{`{"client": {"ping_interval": "300s"}}`, "", `centrifuge_ping_interval = "5m0s"`, ""},
 		{`{"ping_interval": "2h"}`, "", `centrifuge_ping_interval = "1h0m0s"`, ""},
 		{"", "CENTRIFUGO_CLIENT_PING_INTERVAL=10s", `centrifuge_ping_interval = "25s"`, ""},
