@@ -38,6 +38,10 @@ func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
 		}
 		all.merge("", table)
 	}
+	// The test node's own API key must not make it stricter than a node with the same settings.
+	if all["api_keys"] == nil && all["api_keys_file"] == nil && all["api_keys_on_loopback"] == nil {
+		all["api_keys_on_loopback"] = false
+	}
 	// Ignore the secret files of "gopush init" if they are not in the test's working directory. The
 	// test node has its own secrets.
 	for setting, file := range map[string]string{"jwt.hmac_secret_file": "./jwt-secret", "api_keys_file": "./api-keys"} {

@@ -5,7 +5,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"slices"
 	"strings"
 
 	"gopush/internal/config"
@@ -59,8 +58,6 @@ func printGreeting(w io.Writer, state string, c config.Config, addrs node.Addrs,
 	if len(hints) > 0 {
 		fmt.Fprintln(w, strings.Join(hints, "\n  "))
 	}
-	// Push-only API keys also work for the suggested push.
-	c.APIKeys = slices.Concat(c.APIKeys, c.APIKeysPush)
 	if commands := suggestCommands(c, addrs); len(commands) > 0 {
 		fmt.Fprintf(w, "Try in another terminal:\n  %s\n", strings.Join(commands, "\n  "))
 	}

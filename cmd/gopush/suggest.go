@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"gopush/internal/config"
@@ -19,8 +20,9 @@ func suggestCommands(c config.Config, addrs node.Addrs) (lines []string) {
 	public, subscribe := firstListener(c.Public, addrs.Public)
 	admin, push := firstListener(c.Admin, addrs.Admin)
 	ops, hasOps := firstListener(c.Ops, addrs.Ops)
-	if push && (c.APIKeysOnLoopback || !admin.loopback) {
-		lines = append(lines, fmt.Sprintf("# First set the variable GOPUSH_API_KEY to the secret of an API key (%s).", apiKeyNames(c.APIKeys)))
+	if push && (c.NeedsAPIKeyOnLoopback() || !admin.loopback) {
+		names := apiKeyNames(slices.Concat(c.APIKeys, c.APIKeysPush))
+		lines = append(lines, fmt.Sprintf("# First set the variable GOPUSH_API_KEY to the secret of an API key (%s).", names))
 	}
 	if public.ClientCA+admin.ClientCA+ops.ClientCA != "" {
 		lines = append(lines, "# Add --tls-cert FILE --tls-key FILE (for curl: --cert FILE --key FILE): clients need a certificate here.")

@@ -103,6 +103,7 @@ func (n *node) launch() (logEntry, error) {
 		"GOPUSH_DATA=" + filepath.Join(n.dir, "data"),
 		"GOPUSH_LOG_FORMAT=json",
 		"GOPUSH_API_KEYS=example:" + n.apiKey,
+		"GOPUSH_API_KEYS_ON_LOOPBACK=false", // The console opens without the API key.
 		"GOPUSH_JWT_HMAC_SECRET=" + n.jwtSecret,
 	}
 	output, err := cmd.StderrPipe()

@@ -32,6 +32,7 @@ export function startGopush(configFile, variables) {
       GOPUSH_DATA: data,
       GOPUSH_LOG_FORMAT: "json",
       GOPUSH_API_KEYS: `example:${apiKey}`,
+      GOPUSH_API_KEYS_ON_LOOPBACK: "false", // The console opens without the API key.
       GOPUSH_JWT_HMAC_SECRET: jwtSecret,
       ...variables,
     },

@@ -97,6 +97,7 @@ func (sv *Service) request(s gateway.Session, key string, need grant.Rights) gra
 
 	r.User, r.HasKeyUser = s.User(), client.hasKeyUser
 	r.Signer = client.signer
+	r.IsForwarded = client.hasNoCredential && s.IsForwarded()
 	r.IsSubscribed = s.Subscribes(key, gateway.Live)
 	r.IsServerSide = originOf(subscription.Ref()) != byClient
 	return r

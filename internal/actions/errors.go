@@ -69,6 +69,8 @@ func accessError(err error) error {
 		return ErrInvalid
 	case errors.Is(err, auth.ErrNoOwner):
 		return Explained{ErrInvalid, err}
+	case errors.Is(err, grant.ErrForwarded):
+		return Explained{ErrDenied, err}
 	case errors.Is(err, auth.ErrExpired):
 		return ErrExpired
 	case errors.Is(err, message.ErrToken), errors.Is(err, message.ErrUnknownKey):

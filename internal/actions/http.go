@@ -9,6 +9,7 @@ import (
 	"gopush/internal/access/authority"
 	"gopush/internal/access/hooks"
 	"gopush/internal/base/fair"
+	"gopush/internal/base/trust"
 	"gopush/internal/feature/positions"
 	"gopush/internal/feature/users"
 	"gopush/internal/gateway"
@@ -45,7 +46,7 @@ func (h *HTTP) StreamReader(r *http.Request, key string) (grant.Grant, error) {
 func (h *HTTP) admitSubscriber(r *http.Request, key string, need grant.Rights) (grant.Grant, error) {
 	ctx, q := r.Context(), h.question(r, web.ClientToken(r))
 	q.From.Headers = h.Guard.Hooks.Forwarded(r)
-	request := grant.NewRequest(message.Credential{}, key, need, h.Guard.Stamp()).Under(grant.AnyProtocol)
+	request := h.request(r, key, need).Under(grant.AnyProtocol)
 	if err := h.Guard.identifyClient(ctx, &request, q); err != nil {
 		return grant.Grant{}, err
 	}
@@ -93,11 +94,11 @@ func (h *HTTP) admitReader(r *http.Request, key, token string, need grant.Rights
 		return g, err
 	}
 
-	request := grant.NewRequest(message.Credential{}, key, need, h.Guard.Stamp()).Under(grant.Legacy)
+	request := h.request(r, key, need).Under(grant.Legacy)
 	switch {
 	case need == grant.Presence: // A list of keys gives no right to their members.
 		request.Credential, err = h.Guard.authorizeUnlisted(r.Context(), key, h.Guard.readToken(token))
-	case !h.Guard.Access().HasOpenHistory(key):
+	case !h.Guard.Access().HasOpenHistory(key), h.Guard.Access().IsLocalOnly:
 		request.Credential, err = h.Guard.Authorize(r.Context(), key, token)
 	}
 
@@ -113,6 +114,13 @@ func (h *HTTP) admitReader(r *http.Request, key, token string, need grant.Rights
 		return g, err
 	}
 	return g, web.ReserveAnswer(r, key)
+}
+
+// request describes the sender of r, before its credential is known.
+func (h *HTTP) request(r *http.Request, key string, need grant.Rights) grant.Request {
+	request := grant.NewRequest(message.Credential{}, key, need, h.Guard.Stamp())
+	request.IsForwarded = trust.FromRequest(r).IsForwarded()
+	return request
 }
 
 func (h *HTTP) question(r *http.Request, token string) authority.Question {

@@ -23,7 +23,8 @@ overrides the configuration file. A setting that is in none of the sources has i
 | Environment variable | ´GOPUSH_LOG_LEVEL=debug´ | ´a,b´ |
 | Configuration file (TOML) | ´log_level = "debug"´ | ´["a", "b"]´ |
 
-To use a configuration file, run ´gopush serve --config gopush.toml´ or set ´GOPUSH_CONFIG´.
+The commands read [the file ´gopush.toml´ in the current directory](../operate/run.md#configure). To use another
+file, add ´--config FILE´, or set ´GOPUSH_CONFIG´ for ´gopush serve´.
 [gopush.example.toml](../../packaging/gopush.example.toml) lists every setting with its default.
 ´gopush check-config´ reads the same sources as a node, and prints either the resulting configuration or all errors.
 

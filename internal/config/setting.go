@@ -97,6 +97,8 @@ func tomlValue(v reflect.Value) any {
 	switch value := v.Interface().(type) {
 	case slog.Level:
 		return strings.ToLower(value.String())
+	case AutoBool:
+		return value.tomlValue()
 	case Bytes:
 		if value%1024 != 0 || value == 0 {
 			return int64(value)

@@ -39,6 +39,9 @@ type origin struct {
 	addr      netip.AddrPort
 	forwarded bool // a proxy forwards the connection for a client
 	counted   bool // the connection is counted in limiter.Addresses
+	// hasProxyHeader means that the HTTP request which opened the connection has come through a
+	// proxy. Unlike with the field "forwarded", that proxy need not be trusted.
+	hasProxyHeader bool
 	// client is the address that per-address limits use. It is kept only if the field "counted" or
 	// "entry" is set.
 	client fair.Address
@@ -74,6 +77,13 @@ func (ps *peers) SetOrigin(c *conn, o origin) {
 	if o != (origin{}) {
 		ps.origins = with(ps.origins, c.index, o)
 	}
+}
+
+// NoteProxyHeader records that the HTTP request which has opened c came through a proxy.
+func (ps *peers) NoteProxyHeader(c *conn) {
+	o := ps.origins[c.index]
+	o.hasProxyHeader = true
+	ps.SetOrigin(c, o)
 }
 
 // TakeOrigin removes the origin of c from the loop and returns it. The connection still counts
@@ -157,6 +167,12 @@ func (ps *peers) applyTrustRule(l *loop, c *conn) trust.Caller {
 		return trust.Caller{}
 	}
 	return rule.Classify(trust.Connection{Listener: at.AddrPort().Addr(), Peer: peer.Addr(), Forwarded: ps.origins[c.index].forwarded})
+}
+
+// IsForwarded reports whether the client has come through a proxy, trusted or not.
+func (s Session) IsForwarded() bool {
+	o := s.l.peers.origins[s.c.index]
+	return o.forwarded || o.hasProxyHeader
 }
 
 // Address returns the address under which the client counts towards per-address limits: its IPv4

@@ -3,10 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
-	"net/http"
 	"sync/atomic"
-
-	"gopush/internal/wire/proxy"
 )
 
 // Stats holds the counters of a gateway. The loops write them, and any goroutine may read them.
@@ -39,15 +36,6 @@ type Stats struct {
 	Closed [numReasons]atomic.Int64
 
 	Latencies Latencies
-
-	HasSeenProxy atomic.Bool // a request to a public listener has had the headers of a proxy
-}
-
-// NoteProxy sets HasSeenProxy if the headers of a public request show that it was forwarded.
-func (s *Stats) NoteProxy(h http.Header) {
-	if !s.HasSeenProxy.Load() && proxy.Forwarded(h) {
-		s.HasSeenProxy.Store(true)
-	}
 }
 
 // Clients returns the number of connections that the event loops serve. That excludes links of

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -57,8 +56,6 @@ type monitor struct {
 
 	checkLimits func() error
 	droppedLog  *atomic.Int64 // counts the lines that the log has lost
-
-	openSince atomic.Pointer[time.Time] // when the problem of proxyRisks began, or nil
 }
 
 func (n *features) newMonitor(webhooks *pusher.Webhooks, erasure *erasure.Service) *monitor {
@@ -139,7 +136,7 @@ func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report())
 
 // Risks implements admin.Monitor.
 func (m *monitor) Risks() []health.Problem {
-	problems := slices.Concat(m.jwt.risks(), m.proxyRisks(), m.storage.damageProblems())
+	problems := slices.Concat(m.jwt.risks(), m.settings.loopbackRisks(), m.storage.damageProblems())
 	if pending := m.settings.pending.Load(); pending != nil {
 		problems = append(problems, *pending)
 	}
@@ -240,34 +237,6 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 		metrics.AddCheck("gopush_cluster_registry_healthy", m.member.cluster.Healthy)
 	}
 	return metrics
-}
-
-// proxyRisks returns a problem if a proxy forwards clients that may read without a token, and logs
-// the problem when it begins. The node keeps serving, because the proxy may authenticate them.
-func (m *monitor) proxyRisks() []health.Problem {
-	const risk = "clients behind a proxy can read messages without a token"
-	const advice = "Set auth = token, or set public_without_auth = true if that is intended."
-	cfg := m.settings.config()
-	hasProxy := len(cfg.TrustedProxies) > 0 || m.gateway.Stats.HasSeenProxy.Load()
-	if cfg.Auth != "none" || cfg.PublicWithoutAuth || !hasProxy || !m.settings.access().AdmitsAnonymousReaders() {
-		m.openSince.Store(nil)
-		return nil
-	}
-	since := m.openSince.Load()
-	if since == nil {
-		since = new(time.Now())
-		m.openSince.Store(since)
-		partLogger(m.settings.log, "web").Warn(risk, "advice", advice)
-	}
-	return []health.Problem{health.RiskySetting(*since, "auth", risk, advice)}
-}
-
-// noteProxies wraps the handler of a public listener, so that forwarded requests are noticed.
-func (n *Node) noteProxies(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		n.gateway.Stats.NoteProxy(r.Header)
-		next.ServeHTTP(w, r)
-	})
 }
 
 // A load balancer sends no clients to a node that is not ready. Readiness therefore depends only on

@@ -153,6 +153,7 @@ func (m *Member) Launch() (ready func() error) {
 		"--cluster.registry", m.Cluster.Registry,
 		"--max-stored-per-key", "100000",
 	}, m.Cluster.timeouts, m.Cluster.storeFlags(), m.Cluster.secretFlags(), m.Cluster.Flags, m.Flags)
+	flags = append(accessFlags(flags), flags...)
 	program := m.Program
 	if program == nil {
 		program = []string{cmp.Or(m.Binary, BinaryPath())}

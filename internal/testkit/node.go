@@ -62,7 +62,7 @@ func StartNodeWith(t *testing.T, dir string, program []string, flags ...string) 
 		"--data", filepath.Join(dir, "data"), "--min-free-bytes", "0",
 		"--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
 	}
-	n, ready := LaunchNode(t, dir, program, slices.Concat(args, timeoutFlags(flags), flags)...)
+	n, ready := LaunchNode(t, dir, program, slices.Concat(args, timeoutFlags(flags), accessFlags(flags), flags)...)
 	if err := ready(); err != nil {
 		t.Fatal(err)
 	}

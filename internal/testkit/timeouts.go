@@ -1,8 +1,6 @@
 package testkit
 
 import (
-	"os"
-	"slices"
 	"strings"
 	"time"
 )
@@ -11,12 +9,9 @@ import (
 // exceed. They must precede the given flags of the node, so that a test of one of these timeouts
 // can set it. A timeout that the node's configuration file sets gets no flag.
 func timeoutFlags(flags []string) (raised []string) {
-	var file []byte
-	if i := slices.Index(flags, "--config"); i >= 0 {
-		file, _ = os.ReadFile(flags[i+1]) // The node reports a missing file.
-	}
+	file := readConfigFile(flags)
 	raise := func(setting string, timeout time.Duration) {
-		if !strings.Contains(string(file), setting) {
+		if !strings.Contains(file, setting) {
 			raised = append(raised, "--"+strings.ReplaceAll(setting, "_", "-"), timeout.String())
 		}
 	}

@@ -74,7 +74,7 @@ func (l *listener) setCORSHeaders(h http.Header, origin string) {
 func (l *listener) allowsCORSOrigin(origin string, r *http.Request) bool {
 	s := l.cfg.Settings()
 	if l.public {
-		return s.Pages.Allow(origin, trust.FromContext(r.Context()).ForRequest(r.Header))
+		return s.Pages.Allow(origin, trust.FromRequest(r))
 	}
 	return trust.HasOrigin(s.AdminOrigins, origin)
 }

@@ -2,8 +2,11 @@ package web
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"strings"
+
+	"gopush/internal/message"
 )
 
 var (
@@ -51,6 +54,24 @@ const cutOffPathHint = "the path seems to be cut off at a #, which a URL must ha
 func (l *listener) seemsCutOff(key string) bool {
 	access := l.cfg.Settings().Access
 	return access != nil && (access.IsCutOff(key) || access.LacksOwner(key))
+}
+
+// checkURLKey is like checkKey for a key at the end of a URL, where an unescaped "#" cuts it off.
+func (l *listener) checkURLKey(key string) (string, error) {
+	if l.cfg.Settings().Access.IsSurelyCutOff(key) {
+		const text = `%w: %[2]q seems to be a key of the namespace "%[2]s#" that was cut off, so its messages would reach the wrong clients; in a URL, write # as %%23`
+		return key, fmt.Errorf(text, message.ErrKey, key)
+	}
+	return l.checkKey(key)
+}
+
+// checkPathNotCutOff applies checkURLKey to a path that ends in its key. A path that goes on after
+// the key is not cut off, so operators can still list and delete the messages of such a key.
+func (l *listener) checkPathNotCutOff(rt *pathEntry, r *http.Request) (err error) {
+	if key := r.PathValue("key"); strings.HasSuffix(rt.pattern, keyWildcard) && strings.HasSuffix(key, ":") {
+		_, err = l.checkURLKey(key)
+	}
+	return err
 }
 
 // explainCutOffPath adds a hint to refusal if the path of r seems to have lost a "#" and all that

@@ -38,7 +38,7 @@ func Ops(cfg Config) http.Handler {
 }
 
 func (l *listener) handleMetrics() {
-	l.handle("/metrics", apiKeyAccess, getAndHead(l.cfg.MetricsHandler)).rights[http.MethodGet] = auth.Read
+	l.handle("/metrics", monitorAccess, getAndHead(l.cfg.MetricsHandler)).rights[http.MethodGet] = auth.Read
 }
 
 func (l *listener) serveLogLevel(http.ResponseWriter, *http.Request) (any, error) {

@@ -73,7 +73,7 @@ func (l *listener) servePublicReady(w http.ResponseWriter, _ *http.Request) {
 // compare the body: a line about a shared problem would make them drop all nodes at once.
 func (l *listener) serveReady(w http.ResponseWriter, r *http.Request) {
 	status, body := http.StatusOK, []byte(textOK)
-	detailed := l.checkAccess(l.identifyCaller(r), apiKeyAccess) == nil
+	detailed := l.checkAccess(l.identifyCaller(r), monitorAccess) == nil
 	reasons := appendFailures(nil, l.cfg.ReadyChecks, detailed)
 	if reasons != nil {
 		status, body = http.StatusServiceUnavailable, reasons

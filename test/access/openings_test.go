@@ -8,7 +8,6 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"gopush/internal/testkit"
-	"gopush/internal/testkit/testenv"
 )
 
 func TestMarkersProtectOnlyKeysOfANamespace(t *testing.T) {
@@ -59,28 +58,5 @@ func TestPusherChannelsDoNotInheritPresence(t *testing.T) {
 		if got := testkit.DoHTTP(t, "GET", n.PublicURL("/v1/presence/"+key), ""); (got.Status == http.StatusOK) != isOpen {
 			t.Errorf("an anonymous request for the members of %s gets %d %s", key, got.Status, got.Body)
 		}
-	}
-}
-
-func TestOpenNodeBehindAProxySaysSo(t *testing.T) {
-	testenv.Slow(t)
-	t.Parallel()
-	for name, forward := range map[string]func(*testkit.Node){
-		"HTTP":      func(n *testkit.Node) { n.RequestHeaders("GET", "/v1/sub/k", "X-Forwarded-For: 203.0.113.7") },
-		"WebSocket": func(n *testkit.Node) { n.SubscribeWS("k", "", "X-Forwarded-For: 203.0.113.7") },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			n := testkit.StartNode(t)
-			n.ExpectProblems()
-			forward(n)
-			n.ExpectProblems("risky_setting")
-			testkit.Eventually(t, "a warning", func() bool { return strings.Contains(n.Stderr.String(), "clients behind a proxy") })
-		})
-	}
-	for flag, want := range map[string][]string{
-		"--auth=none": {"risky_setting"}, "--auth=token": nil, "--public-without-auth": nil, `--namespace=[{"prefix":"","subscribe":"token"}]`: nil,
-	} {
-		testkit.StartNode(t, "--trusted-proxies", "127.0.0.1/32", flag).ExpectProblems(want...)
 	}
 }

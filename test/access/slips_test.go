@@ -72,7 +72,7 @@ func TestHeadersOfProxiesAloneAndInPairs(t *testing.T) {
 // a message in the first line, as in "curl | head -n 1".
 func TestJSONLinesBeginWithKeepAliveOnlyIfNeeded(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartNode(t)
+	n := testkit.StartNode(t, "--public-without-auth")
 	for _, tt := range []struct {
 		header, encoding string
 		wantsKeepAlive   bool

@@ -147,7 +147,7 @@ func TestTokensGuardHistory(t *testing.T) {
 	if a := testkit.DoHTTP(t, "GET", n.PublicURL("/1/msg/get?k=none&m=0"), ""); !strings.Contains(a.Body, `"msgs"`) {
 		t.Errorf("with legacy_history = open: %s", a.Body)
 	}
-	n = n.Restart()
+	n = n.Restart("--auth", "none")
 	a := testkit.DoHTTP(t, "POST", n.AdminURL("/v1/keys/k/tokens"), "")
 	if a.Status != http.StatusConflict || !strings.Contains(a.Body, "auth = token") {
 		t.Errorf("with auth = none a token is registered: %d %s, want 409 and what to set", a.Status, a.Body)

@@ -131,9 +131,7 @@ func TestOnlyLocalProgramsNeedNoAPIKey(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, api_keys_on_loopback = %v", engine, asked), func(t *testing.T) {
 				t.Parallel()
 				flags := []string{"--engine", engine, "--legacy-rpc", "on", "--trusted-proxies", "127.0.0.1/32", "--api-keys", "web:a-secret-of-web"}
-				if asked {
-					flags = append(flags, "--api-keys-on-loopback")
-				}
+				flags = append(flags, fmt.Sprint("--api-keys-on-loopback=", asked))
 				n := testkit.StartNode(t, flags...)
 				for _, c := range callers {
 					t.Run(c.name, func(t *testing.T) {
@@ -210,7 +208,7 @@ func TestNodesAndChecksNeedNoAPIKeyOnLoopback(t *testing.T) {
 	write := func(lines string) {
 		testkit.WriteFile(t, file, fmt.Appendf(nil, "%s\napi_keys = ['web:a-secret-of-web']\ncluster.secret = %q", lines, testkit.ClusterSecret))
 	}
-	write("")
+	write("api_keys_on_loopback = false")
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Config: file})
 	subscriber, key := c.Members[0], c.KeyOf(c.Members[1])
 	listening := testkit.Dial(t, subscriber.Admin[0])

@@ -114,7 +114,7 @@ func TestDocsTokenInAHeader(t *testing.T) {
 // and after the browser has closed it.
 func TestDocsEventSourceReopensAfterAnError(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		n := testkit.StartNode(t)
+		n := testkit.StartNode(t, "--public-without-auth")
 		link := testkit.NewFaultProxy(t, n.Public[0])
 		var failed atomic.Bool
 		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: link.Addr()})

@@ -22,6 +22,7 @@ func startProxyWithoutWebSockets(t *testing.T, addr string) string {
 			http.Error(w, "no WebSockets here", http.StatusForbidden)
 			return
 		}
+		r.Header["X-Forwarded-For"] = nil // The node admits only local clients without a token.
 		proxy.ServeHTTP(w, r)
 	}))
 	t.Cleanup(func() {

@@ -193,10 +193,11 @@ func TestReboundPageCannotSubscribe(t *testing.T) {
 
 // A POST request has the header Origin. Its page can pose as a proxy, whose pages are all allowed.
 func TestReboundPageCannotPoseAsAProxy(t *testing.T) {
-	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
+	testkit.ForEachEngine(t, []string{"--jwt.hmac-secret", testkit.JWTSecret}, func(t *testing.T, n *testkit.Node) {
+		token := testkit.SignCentrifuge(t, testkit.JWTSecret, "", time.Hour)
 		host := strings.Replace(n.Public[0], "127.0.0.1", "other.example", 1)
 		for path, body := range map[string]string{
-			"/v1/live":                `{"subscriptions":[{"keys":["a"]}]}`,
+			"/v1/live":                `{"subscriptions":[{"keys":["a"],"token":"` + token + `"}]}`,
 			"/connection/http_stream": `{"id":1,"connect":{}}`,
 		} {
 			for origin, want := range map[string]int{"http://" + host: 403, "https://example.com": 200} {
@@ -212,9 +213,9 @@ func TestReboundPageCannotPoseAsAProxy(t *testing.T) {
 
 // Without allowed_origins, every site behind a proxy is allowed, but no site on its own.
 func TestProxyOfAnOpenNodeIsNotMistakenForRebinding(t *testing.T) {
-	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
+	testkit.ForEachEngine(t, []string{"--jwt.hmac-secret", testkit.JWTSecret}, func(t *testing.T, n *testkit.Node) {
 		host := strings.Replace(n.Public[0], "127.0.0.1", "host.docker.internal", 1)
-		const forwarded = "X-Forwarded-For: 192.0.2.7\r\n"
+		forwarded := "X-Forwarded-For: 192.0.2.7\r\nAuthorization: Bearer " + testkit.SignCentrifuge(t, testkit.JWTSecret, "", time.Hour) + "\r\n"
 		for headers, want := range map[string]int{
 			forwarded + "Referer: https://example.com/teams/7\r\n": 200,
 			"Referer: https://example.com/teams/7\r\n":             403,
@@ -230,7 +231,7 @@ func TestProxyOfAnOpenNodeIsNotMistakenForRebinding(t *testing.T) {
 
 // Like nginx and Apache by default, the proxy sends the node's name as Host.
 func TestPageBehindAProxyIsNotMistakenForRebinding(t *testing.T) {
-	testkit.ForEachEngine(t, []string{"--allowed-origins", "https://example.com,null"}, func(t *testing.T, n *testkit.Node) {
+	testkit.ForEachEngine(t, []string{"--allowed-origins", "https://example.com,null", "--public-without-auth"}, func(t *testing.T, n *testkit.Node) {
 		host := strings.Replace(n.Public[0], "127.0.0.1", "host.docker.internal", 1)
 		const forwarded = "X-Forwarded-For: 192.0.2.7\r\n"
 		for headers, want := range map[string]int{

@@ -40,7 +40,7 @@ func TestDocsHAProxy(t *testing.T) {
 // per host.
 func TestDocsProxiesSpeakHTTP2(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartNode(t)
+	n := testkit.StartNode(t, "--public-without-auth")
 	n.Push("k", "1", "")
 	dir := t.TempDir()
 	cert, key, pool := testkit.SelfSigned(t, dir)

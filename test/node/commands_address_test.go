@@ -106,7 +106,7 @@ func fakeZooKeeper(t *testing.T) (addr string) {
 // A subscriber keeps retrying while a proxy cannot reach the node.
 func TestSubWaitsForANodeBehindAProxy(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartNode(t)
+	n := testkit.StartNode(t, "--public-without-auth")
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.Public[0]})
 	var down atomic.Bool
 	down.Store(true)

@@ -71,13 +71,6 @@ func (a *Access) ClosedPrefixes(within string) []string {
 	return slices.DeleteFunc(slices.Compact(prefixes), func(p string) bool { return !strings.HasPrefix(p, within) || a.isOpen(p) })
 }
 
-// AdmitsAnonymousReaders reports whether a client without any credential may read some keys.
-func (a *Access) AdmitsAnonymousReaders() bool {
-	return slices.ContainsFunc(a.prefixes(), func(prefix string) bool {
-		return a.isOpen(prefix) || a.Decide(Query{Action: Subscribe, Key: prefix + sampleName}) == Allowed
-	})
-}
-
 // isOpen reports whether an anonymous client may read the stored messages of the keys of a prefix.
 func (a *Access) isOpen(prefix string) bool {
 	return a.decideRead(Query{Key: prefix + sampleName}) == Allowed

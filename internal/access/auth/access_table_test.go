@@ -55,12 +55,9 @@ func TestOpeningsNameTheWidestGroupThatGainsAccess(t *testing.T) {
 	}
 }
 
-func TestAnonymousReadersAreFound(t *testing.T) {
+func TestClosedPrefixesAreFound(t *testing.T) {
 	t.Parallel()
 	live := namespace.Namespace{Prefix: "live", Subscribe: namespace.Everybody, History: namespace.Nobody, Resume: namespace.ResumeHistory}
 	stored := namespace.Namespace{Prefix: "log", History: namespace.Everybody}
-	expect(t, "none", newAccess(false).AdmitsAnonymousReaders(), "false")
-	expect(t, "subscribers", newAccess(false, live).AdmitsAnonymousReaders(), "true")
-	expect(t, "readers", newAccess(false, stored).AdmitsAnonymousReaders(), "true")
 	expect(t, "closed prefixes", newAccess(false, live, stored).ClosedPrefixes("l"), "[l live]")
 }

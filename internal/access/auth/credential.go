@@ -37,9 +37,6 @@ func (j *JWT) Admit(ctx context.Context, key, token string) (message.Credential,
 // OnlyBearer reduces a result of JWT.Admit to what it says about the client. The new credential
 // gives no access and does not expire, but Confirm refuses it when its signing key is withdrawn.
 func OnlyBearer(c message.Credential) message.Credential {
-	if c.Bearer == nil {
-		return message.Credential{}
-	}
 	return message.Credential{Signer: c.Signer, Bearer: c.Bearer}
 }
 

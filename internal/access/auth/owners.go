@@ -182,6 +182,21 @@ func (a *Access) IsCutOff(key string) bool {
 	return a != nil && (matches(a.PersonalPrefix) || slices.ContainsFunc(a.Namespaces.PersonalPrefixes(), matches))
 }
 
+// IsSurelyCutOff reports whether key ends in ":", and is what remains of a prefix such as "orders:#"
+// in a URL whose "#" was not escaped. Nobody means such a key, whereas "news" may well be a key
+// alongside "news#". It is false if a is nil, and does not allocate.
+func (a *Access) IsSurelyCutOff(key string) bool {
+	if a == nil || !strings.HasSuffix(key, ":") {
+		return false
+	}
+	for prefix := range a.Namespaces.All() {
+		if name, isMarked := strings.CutSuffix(prefix, "#"); isMarked && name == key {
+			return true
+		}
+	}
+	return a.IsCutOff(key)
+}
+
 // IsUndeclaredCategory reports whether key is an inbox that names one user, but is not a personal
 // key, because it has neither the setting personal nor a namespace that ends in "#". It is false if
 // a is nil, and does not allocate.

@@ -30,6 +30,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/access/hooks"
+	"gopush/internal/message"
 	"gopush/internal/message/grant"
 )
 
@@ -73,10 +74,22 @@ func (a *Authority) Grant(r grant.Request) (_ grant.Grant, err error) {
 		return grant.Grant{}, ErrAsk
 	case verdict != auth.Allowed:
 		return grant.Grant{}, a.Access().Refusal(r.Key, verdict)
+	case a.isStranger(&r):
+		return grant.Grant{}, grant.ErrForwarded
 	case r.Need&grant.Resume != 0 && !a.MayResume(r):
 		return grant.Grant{}, auth.ErrResume
 	}
 	return grant.New(a, r), nil
+}
+
+// isStranger reports whether r comes through a proxy and has no credential, although the node is
+// open only to its own machine.
+func (a *Authority) isStranger(r *grant.Request) bool {
+	if !r.IsForwarded || !a.Access().IsLocalOnly {
+		return false
+	}
+	// Of a valid JWT for a key that needs none, only the signer may remain; see auth.OnlyBearer.
+	return r.Rules != grant.Signed && r.Proof() == message.NoProof && r.Credential.Signer == 0
 }
 
 // MayBeRevoked reports whether the token of r must be verified again, because a removal after

@@ -28,7 +28,7 @@ func (a *Authority) Verdict(r grant.Request) auth.Verdict {
 
 // UsesToken reports whether a token for the key would change any verdict for the client of r.
 func (a *Authority) UsesToken(r grant.Request) bool {
-	return a.Access().UsesToken(queryOf(&r, auth.Subscribe))
+	return a.isStranger(&r) || a.Access().UsesToken(queryOf(&r, auth.Subscribe))
 }
 
 // MayResume reports whether the subscriber of r has the right grant.Resume. Like Verdict, it gives

@@ -13,17 +13,49 @@ import (
 	"net/http"
 	"net/netip"
 	"sync/atomic"
+	"time"
 
 	"gopush/internal/wire/proxy"
 )
 
 // Rule is a node's policy for local callers. All listeners of the node share it. With the zero
 // value, local programs need no API key.
-type Rule struct{ keysOnLoopback atomic.Bool }
+type Rule struct {
+	policy  atomic.Int32
+	refusal atomic.Pointer[Refusal]
+}
 
-// RequireKeyOnLoopback sets whether local programs need an API key too. The change applies
-// immediately, even to open connections.
-func (r *Rule) RequireKeyOnLoopback(on bool) { r.keysOnLoopback.Store(on) }
+// Policy says for what local programs need an API key.
+type Policy int32
+
+const (
+	KeyNever Policy = iota
+	// KeyByDefault requires an API key for everything except metrics and health checks. The operator
+	// has not asked for it, so the Rule remembers the first program that it refuses.
+	KeyByDefault
+	KeyAlways
+)
+
+// SetPolicy applies p immediately, even to open connections.
+func (r *Rule) SetPolicy(p Policy) { r.policy.Store(int32(p)) }
+
+// Policy returns the argument of the last call of SetPolicy.
+func (r *Rule) Policy() Policy { return Policy(r.policy.Load()) }
+
+// Refusal describes a request of a local program that has lacked an API key.
+type Refusal struct {
+	Request string // such as "a Redis command"; it contains nothing that the program has chosen
+	Time    time.Time
+}
+
+// FirstRefusal returns the first request that KeyByDefault has refused. It returns nil if there was
+// none, or if another policy applies now.
+func (r *Rule) FirstRefusal() *Refusal {
+	if r.Policy() != KeyByDefault {
+		return nil
+	}
+	return r.refusal.Load()
+}
 
 // Connection is what a listener knows about a connection, regardless of its protocol.
 type Connection struct {
@@ -37,7 +69,7 @@ type Connection struct {
 // never makes a caller local.
 func (r *Rule) Classify(c Connection) Caller {
 	if c.Forwarded || !c.Listener.Unmap().IsLoopback() || !c.Peer.Unmap().IsLoopback() {
-		return Caller{}
+		return Caller{isForwarded: c.Forwarded}
 	}
 	return Caller{local: r}
 }
@@ -45,8 +77,9 @@ func (r *Rule) Classify(c Connection) Caller {
 // Caller describes how far the program at the other end of a connection is trusted without
 // credentials. The zero value is an untrusted caller.
 type Caller struct {
-	local   *Rule  // nil if the caller is not local
-	address string // for the log
+	local       *Rule  // nil if the caller is not local
+	address     string // for the log
+	isForwarded bool
 }
 
 // WithAddress returns a copy of c with the given address, "IP:PORT". The address is used only for
@@ -62,17 +95,33 @@ func (c Caller) Address() string { return c.address }
 // IsLocal reports whether the caller is a program on this machine that is not acting as a proxy.
 func (c Caller) IsLocal() bool { return c.local != nil }
 
+// IsForwarded reports whether a proxy has brought the caller to a loopback listener.
+func (c Caller) IsForwarded() bool { return c.isForwarded }
+
 // NeedsKey reports whether the caller has to send an API key under the current settings.
-func (c Caller) NeedsKey() bool { return c.local == nil || c.local.keysOnLoopback.Load() }
+func (c Caller) NeedsKey() bool { return c.local == nil || c.local.Policy() != KeyNever }
+
+// NeedsKeyToMonitor is like NeedsKey, for metrics and health checks.
+func (c Caller) NeedsKeyToMonitor() bool { return c.local == nil || c.local.Policy() == KeyAlways }
+
+// NoteRefusal records that a request of the caller was refused because it had no API key.
+func (c Caller) NoteRefusal(request string) {
+	if c.local != nil && c.local.Policy() == KeyByDefault && c.local.refusal.Load() == nil {
+		c.local.refusal.CompareAndSwap(nil, &Refusal{request, time.Now()})
+	}
+}
 
 // ForRequest returns the sender of an HTTP request that arrived on the connection of c with the
 // headers h. If the headers show that a proxy forwarded the request, the sender is not local.
 func (c Caller) ForRequest(h http.Header) Caller {
 	if c.local != nil && proxy.Forwarded(h) {
-		return Caller{}
+		return Caller{isForwarded: true}
 	}
 	return c
 }
+
+// FromRequest returns the sender of r, whose context must carry the caller of its connection.
+func FromRequest(r *http.Request) Caller { return FromContext(r.Context()).ForRequest(r.Header) }
 
 // FromConn returns the Caller that the listener has attached to conn, or an untrusted caller if
 // there is none.

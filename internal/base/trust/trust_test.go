@@ -33,7 +33,7 @@ func TestOnlyUnforwardedLoopbackPeerIsLocal(t *testing.T) {
 		if c.IsLocal() != tt.want || c.NeedsKey() == tt.want {
 			t.Errorf("%s: local %v, needs an API key %v, want local %v", tt.name, c.IsLocal(), c.NeedsKey(), tt.want)
 		}
-		rule.RequireKeyOnLoopback(true)
+		rule.SetPolicy(trust.KeyAlways)
 		if !c.NeedsKey() || c.IsLocal() != tt.want {
 			t.Errorf("%s, when local programs need an API key: local %v, needs an API key %v", tt.name, c.IsLocal(), c.NeedsKey())
 		}

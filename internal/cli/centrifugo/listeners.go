@@ -54,14 +54,14 @@ func (t *translation) translateAPIKey(b *block) bool {
 	switch {
 	case t.isOn("http_api.disabled"):
 		t.advise("The API was off, but programs on the node's machine can use gopush's API at 127.0.0.1:6970. "+
-			"To prevent that, set api_keys and api_keys_on_loopback = true.", "http_api.disabled", "http_api.key", "http_api.insecure")
+			"To prevent that, set api_keys.", "http_api.disabled", "http_api.key", "http_api.insecure")
 		return false
 	case isOpen:
 		t.advise("Only programs on the node's machine may use the API without a key, at http://127.0.0.1:6970/api. "+
 			"A backend on another machine needs a key in api_keys, and an address in admin.", "http_api.insecure")
 	case key == "":
 		t.note("No API key is set, so Centrifugo refused every call. Programs on the node's machine can use gopush's API at 127.0.0.1:6970. "+
-			"To prevent that, set api_keys and api_keys_on_loopback = true.", t.nameForVersion("api_key", "http_api.key"))
+			"To prevent that, set api_keys.", t.nameForVersion("api_key", "http_api.key"))
 	}
 	if key == "" {
 		return false

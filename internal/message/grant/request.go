@@ -1,6 +1,15 @@
 package grant
 
-import "gopush/internal/message"
+import (
+	"fmt"
+
+	"gopush/internal/message"
+)
+
+// ErrForwarded refuses a client without a credential, which a proxy has brought to a node that is
+// open only to its own machine.
+var ErrForwarded = fmt.Errorf("%w: a proxy has forwarded this client, and with auth = \"none\" everybody who reaches the proxy could read the messages; "+
+	"set auth = \"token\", or public_without_auth = true if that is intended", message.ErrToken)
 
 // Rights is a set of the things that a client may do with a key.
 type Rights uint8
@@ -58,6 +67,9 @@ type Request struct {
 	HasKeyUser bool
 	// AsksToResume means that a Connected client has asked for a subscription that can be resumed.
 	AsksToResume bool
+	// IsForwarded means that the client has come through a proxy. It is false for a Connected client
+	// that a token or the connect hook has admitted.
+	IsForwarded bool
 }
 
 // NewRequest returns the request of a client with the credential c, under the rules PerKey. The

@@ -50,6 +50,7 @@ func New(cfg Config) *Server {
 // keys, the caller must be in a trusted network.
 func (s *Server) Serve(conn net.Conn, from trust.Caller) {
 	if !s.isAllowed(conn, from) {
+		from.NoteRefusal("a connection for net/rpc")
 		s.refuse(conn, Untrusted)
 		return
 	}

@@ -20,6 +20,7 @@ func (c *call) checkAccess() bool {
 	rights := c.command.rights
 	switch {
 	case !rights.has(beforeAuth) && !c.server.isAuthenticated(c.session) && !c.namesGuardedKeys():
+		c.session.caller().NoteRefusal("a Redis command")
 		c.error(textNoAuth)
 	case rights.has(adminOnly) && !c.session.is(admin):
 		c.errorf("NOPERM this user has no permissions to run the '%s' command: this is a public listener, use an admin listener (by default port 6970)", c.command.fullName)

@@ -250,7 +250,7 @@ func TestLocalProgramsMayNeedAnAPIKey(t *testing.T) {
 		p.send(first)
 		clients.all = append(clients.all, command.Client{ID: int64(i), Session: p.session})
 	}
-	rule.RequireKeyOnLoopback(true)
+	rule.SetPolicy(trust.KeyAlways)
 	late := connect(t, f, s, 2, command.Trust{Admin: true, From: from})
 	late.wantReplies(row{"PING", noAuth}, row{"AUTH ops s3cret", "+OK"}, row{"PING", "+PONG"}, row{"RESET", "+RESET"}, row{"PING", noAuth})
 	if closed := s.CloseRevoked(t.Context()); closed != 1 || len(clients.all) != 1 || clients.all[0].ID != 1 {

@@ -39,8 +39,9 @@ const (
 	// receivingStarted means that the current command has already called Remote.StartReceiving for
 	// its keys. When the command is repeated, it must not make these calls again.
 	receivingStarted
-	guarded  // a public client about which Config.Guard decides
-	admitted // Config.Guard has allowed a command with keys
+	guarded   // a public client about which Config.Guard decides
+	admitted  // Config.Guard has allowed a command with keys
+	forwarded // the client has come through a proxy
 )
 
 // sessionExtra holds the session fields that few connections use.
@@ -77,6 +78,7 @@ func (s *Server) NewSession(id int64, trust Trust) *Session {
 	c.set(admin, trust.Admin)
 	c.set(needsTokens, !trust.Admin && s.cfg.Authorize != nil && (s.cfg.Guard == nil || s.cfg.Guard.NeedsTokens()))
 	c.set(guarded, !trust.Admin && s.cfg.Guard != nil)
+	c.set(forwarded, trust.From.IsForwarded())
 	if trust.Admin {
 		c.ensureExtra().caller = trust.From
 	}

@@ -32,6 +32,8 @@ _DEFAULTS = {
     "shutdown_timeout": "1s",
 }
 
+_API_KEY_SETTINGS = ("api_keys", "api_keys_file", "api_keys_on_loopback")
+
 
 class Node:
     """Runs the program gopush on free ports, with temporary data, until close is called.
@@ -148,6 +150,9 @@ class Node:
             "log_format": "json",
             "log_level": "info",
         }
+        # The test node's own API key must not make it stricter than a node with the same settings.
+        if not any(name in self._settings for name in _API_KEY_SETTINGS):
+            values["api_keys_on_loopback"] = "false"
         return [f"--{name.replace('_', '-')}={value}" for name, value in values.items()]
 
     def _start(self) -> None:

@@ -1,0 +1,31 @@
+package testkit
+
+import (
+	"os"
+	"slices"
+	"strings"
+)
+
+// accessFlags returns flags that let a test use a node without credentials, although the given
+// flags or their configuration file give the node API keys or a proxy. A test of these defaults
+// sets api_keys_on_loopback or public_without_auth itself.
+func accessFlags(flags []string) (added []string) {
+	settings := strings.ReplaceAll(strings.Join(flags, " "), "-", "_") + readConfigFile(flags)
+	if strings.Contains(settings, "api_keys") && !strings.Contains(settings, "api_keys_on_loopback") {
+		added = append(added, "--api-keys-on-loopback=false")
+	}
+	if strings.Contains(settings, "trusted_proxies") && !strings.Contains(settings, "public_without_auth") {
+		added = append(added, "--public-without-auth")
+	}
+	return added
+}
+
+// readConfigFile returns the content of the file that follows --config in flags, or "".
+func readConfigFile(flags []string) string {
+	i := slices.Index(flags, "--config")
+	if i < 0 {
+		return ""
+	}
+	file, _ := os.ReadFile(flags[i+1]) // The node reports a missing file.
+	return string(file)
+}
