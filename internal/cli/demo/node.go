@@ -43,7 +43,8 @@ type node struct {
 // to the node.
 func newNode(command []string, store, data string, lines int, flags ...string) *node {
 	return &node{command: slices.Concat(command, []string{
-		"serve", "--store", store, "--data", data, "--log-level", "warn", "--ops", "127.0.0.1:0",
+		"serve", "--config=", // The node must not read ./gopush.toml.
+		"--store", store, "--data", data, "--log-level", "warn", "--ops", "127.0.0.1:0",
 		// A client that is offline for the whole text must still find all lines.
 		"--max-stored-per-key", strconv.Itoa(max(1000, lines)),
 	}, flags)}
