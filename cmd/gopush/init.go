@@ -32,7 +32,7 @@ type initCmd struct {
 
 // Help returns the text that is printed after the command's description.
 func (*initCmd) Help() string {
-	return `The command writes gopush.toml, and the secret files jwt-secret, api-keys and backend.env. It never replaces a file. If gopush.toml exists, as in a clone of your app, a plain "gopush init" creates only the missing secret files. To correct a mistake, edit gopush.toml, or delete all four files and run the command again.
+	return `The command writes gopush.toml, and the secret files jwt-secret, api-keys and backend.env. It never replaces a file. In a git repository, it adds the secret files and the data to .gitignore. If gopush.toml exists, as in a clone of your app, a plain "gopush init" creates only the missing secret files. To correct a mistake, edit gopush.toml, or delete all four files and run the command again.
 
     gopush init
     gopush init --domain push.example.com --service
@@ -78,34 +78,49 @@ func (c *initCmd) Run(ctx context.Context, app *kong.Kong) error {
 	if err != nil {
 		return err
 	}
-	printPlan(app.Stdout, plan, files)
+	if err := reportNewFiles(app.Stdout, plan, files); err != nil {
+		return err
+	}
+	printPlan(app.Stdout, plan)
 	if c.Domain != "" && c.DNS != "off" {
 		if err := setup.CheckDNS(ctx, c.Domain, c.DNS); err != nil {
 			fmt.Fprintln(app.Stderr, "gopush: warning:", err)
 		}
 	}
-	withConfig := "--config " + shellQuote(plan.ConfigFile)
+	withConfig := configFlag(plan.ConfigFile)
 	if !c.Service {
-		fmt.Fprintf(app.Stdout, "\nStart the node:\n  %s serve %s\n", programName(), withConfig)
+		fmt.Fprintf(app.Stdout, "\nStart the node:\n  %s serve%s\n", programName(), withConfig)
 	} else if err := startService(ctx, app.Stdout, plan); err != nil {
 		return err
 	}
-	push := fmt.Sprintf("%s push %s %s", programName(), withConfig, shellQuote("inbox:#42"))
+	push := fmt.Sprintf("%s push%s %s", programName(), withConfig, shellQuote("inbox:#42"))
 	fmt.Fprintf(app.Stdout, "Push a message to the user 42:\n  %s\n", localShell.withJSON(push, `{"text":"Hello"}`))
-	fmt.Fprintln(app.Stdout, "Commands such as top and backup also need --config. curl and the console need the API key.")
+	if withConfig != "" {
+		fmt.Fprint(app.Stdout, "Commands such as top and backup also need --config. ")
+	}
+	fmt.Fprintln(app.Stdout, "curl and the console need the API key.")
 	return nil
 }
 
-func printNewFiles(w io.Writer, files []string) {
-	fmt.Fprintf(w, "These files are new. Keep their secrets out of version control.\n  %s\n", strings.Join(files, "\n  "))
+// reportNewFiles keeps the secrets and the data out of git, and prints the names of the new files.
+func reportNewFiles(w io.Writer, plan *setup.Plan, files []string) error {
+	isIgnored, err := plan.IgnoreInGit()
+	advice := "Keep their secrets out of version control."
+	if isIgnored {
+		advice = ".gitignore keeps their secrets and the data out of git."
+	}
+	fmt.Fprintf(w, "These files are new. %s\n  %s\n", advice, strings.Join(files, "\n  "))
+	if err != nil {
+		return fmt.Errorf("git does not ignore the secrets and the data yet: %w", err)
+	}
+	return nil
 }
 
 func describeOrigins(origins []string) string {
 	return cmp.Or(strings.Join(origins, " and "), "any site")
 }
 
-func printPlan(w io.Writer, plan *setup.Plan, files []string) {
-	printNewFiles(w, files)
+func printPlan(w io.Writer, plan *setup.Plan) {
 	fmt.Fprintf(w, "\nYour backend needs these variables, which are also in backend.env:\n")
 	for line := range strings.Lines(plan.Variables()) {
 		fmt.Fprint(w, "  ", line)

@@ -34,9 +34,11 @@ func addSecrets(w io.Writer, plan *setup.Plan) error {
 	if err != nil {
 		return err
 	}
-	printNewFiles(w, files)
+	if err := reportNewFiles(w, plan, files); err != nil {
+		return err
+	}
 	fmt.Fprintln(w, "The other files are unchanged, and any secrets in them stay valid. Your backend needs the variables in backend.env.")
-	fmt.Fprintf(w, "\nStart the node:\n  %s serve --config %s\n", programName(), shellQuote(plan.ConfigFile))
+	fmt.Fprintf(w, "\nStart the node:\n  %s serve%s\n", programName(), configFlag(plan.ConfigFile))
 	return nil
 }
 

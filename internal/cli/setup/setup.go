@@ -16,6 +16,8 @@ import (
 	"text/template"
 
 	"golang.org/x/net/publicsuffix"
+
+	"gopush/internal/base/trust"
 )
 
 //go:embed gopush.toml.tmpl
@@ -91,6 +93,13 @@ func (p *Plan) setDomain() error {
 	p.PublicURL = "https://" + strings.TrimSuffix(p.HostPort, ":443")
 	p.BackendURL = p.PublicURL + "/backend"
 	return nil
+}
+
+// IsBehindProxy reports whether the node serves the pages of a site, although only its own machine
+// can reach it.
+func (p *Plan) IsBehindProxy() bool {
+	host, _, _ := net.SplitHostPort(p.Listen)
+	return len(p.Origins) > 0 && trust.IsLoopbackName(host)
 }
 
 func newSecret() string {
