@@ -38,10 +38,6 @@ func (c *Config) isInbox(key string) bool { return c.Access().Namespaces.For(key
 // renewalPeriod returns the age at which a position is written again when its client reconnects.
 // Positions and marks last that much longer than Limits.Keep, so a skipped write never makes them
 // expire early.
-//
-// Version 0.8.0 does not add this period. If such a node is the last to write a key into a user's
-// list of keys, a position can outlast that entry by less than the period. An erasure during that
-// time misses the position, which then expires by itself.
 func (c *Config) renewalPeriod() time.Duration { return min(c.Limits().Keep/90, 24*time.Hour) }
 
 // keep returns how long the position of a device lasts after it was written.

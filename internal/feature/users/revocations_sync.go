@@ -34,7 +34,7 @@ const (
 	fullSyncOverlap  = time.Hour
 
 	// reminderName is the name of the reminder in revokedSet. It sorts last, so that every read
-	// finds it. It is too short for a revocation, so nodes of earlier versions ignore it.
+	// finds it. It is too short for a revocation, so it cannot be taken for one.
 	reminderName = "\xff"
 )
 
