@@ -2,15 +2,13 @@ package redis
 
 import (
 	"context"
-	"log/slog"
 	"strings"
 
 	"gopush/internal/store"
 	"gopush/internal/store/announce"
 )
 
-// Enter implements store.Server. If Redis replies with an error, Enter logs a warning and returns
-// nil, because the Redis user of an earlier release may lack the rights for announcements.
+// Enter implements store.Server.
 func (s *Store) Enter(ctx context.Context, p store.Process) error { return s.announcer.Enter(ctx, p) }
 
 // Conflict implements store.Server.
@@ -20,10 +18,7 @@ func (s *Store) Conflict() error { return s.announcer.Conflict() }
 func (s *Store) ForeignNodes() int { return s.announcer.ForeignNodes() }
 
 // board implements announce.Board with the scripts announce.lua and leave.lua.
-type board struct {
-	database
-	log *slog.Logger
-}
+type board struct{ database }
 
 func (b board) Announce(ctx context.Context, a announce.Announcement) ([]announce.Node, error) {
 	state, list := "asks", ""
@@ -35,10 +30,6 @@ func (b board) Announce(ctx context.Context, a announce.Announcement) ([]announc
 	}
 	args := []string{a.ID, string(announce.KindOf(a.Process)), state, a.Address, a.Name, list}
 	texts, err := b.redis.runUnchecked(ctx, announceScript, b.keyspace.presenceName(), args...).AsStrSlice()
-	if isReply(err) && !a.IsServing {
-		b.log.Warn("this node cannot find out whether nodes outside its cluster use the same redis.prefix", "err", err)
-		return nil, nil
-	}
 	var found []announce.Node
 	for _, text := range texts {
 		if f := strings.SplitN(text, " ", 4); len(f) == 4 {

@@ -1,9 +1,7 @@
 package redis_test
 
 import (
-	"bytes"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -98,18 +96,14 @@ func TestStandaloneNodesReportConflict(t *testing.T) {
 	eventually(t, "b is the only one", func() bool { return b.Conflict() == nil })
 }
 
-// TestEnterWithoutRights checks that a node serves even if its Redis user may not access the Redis
-// key in which nodes announce themselves. The test removes that right from the user in
-// packaging/redis-user.conf.
+// A node does not serve if its Redis user may not access the Redis key in which nodes announce
+// themselves, because it could not notice other nodes that use its data.
 func TestEnterWithoutRights(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, userFile)
 	send(t, rawClient(t, srv.Addr), "ACL", "SETUSER", "gopush", "resetkeys", "~gopush:[^n]*")
-	var log bytes.Buffer
-	s := mustOpen(t, asUser(redis.Config{Addresses: []string{srv.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
-	mustEnter(t, s, standalone("a"))
-	s.Close()
-	if logged := log.String(); !strings.Contains(logged, "cannot find out whether nodes outside its cluster") {
-		t.Errorf("the log has no warning:\n%s", logged)
+	s := mustOpen(t, asUser(redis.Config{Addresses: []string{srv.Addr}}))
+	if err := s.Enter(t.Context(), standalone("a")); err == nil || !strings.Contains(err.Error(), "NOPERM") {
+		t.Errorf("Enter = %v, want the refusal of Redis", err)
 	}
 }

@@ -182,7 +182,7 @@ func newStore(cfg *Config, p *pool) *Store {
 			epochs:   epochs,
 		},
 		announcer: announce.New(announce.Config{
-			Board:   board{db, cfg.Log},
+			Board:   board{db},
 			Server:  "Redis",
 			Setting: "redis.prefix",
 			Log:     cfg.Log,
