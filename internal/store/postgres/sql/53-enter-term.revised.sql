@@ -1,26 +1,44 @@
--- enter_term_v1 returns the current term, which it begins if necessary. The term is null while the
+-- enter_term_v3 returns the current term, which it begins if necessary. The term is null while the
 -- caller has to wait for other nodes. If the function has declared a loss, it returns the reason.
 -- o_is_lost means that the caller's commit is missing, and that this or another node has declared
 -- the loss. The caller must then forget the commit, or it would declare the loss in the next term.
 --
--- p_now is the time as a message ID. The other parameters describe the caller's latest acknowledged
--- commit: its term, a WAL position just before the commit, and the highest message ID that the
--- caller may have assigned. p_term is null if there is no such commit.
-CREATE OR REPLACE FUNCTION gopush.enter_term_v1(
-    p_now bigint, p_term uuid, p_position bigint, p_highest bigint,
+-- p_now is the time as a message ID. The next three parameters describe the caller's latest
+-- acknowledged commit: its term, its number, and the highest message ID that the caller may have
+-- assigned. p_term is null if there is no such commit.
+--
+-- The other parameters let the caller confirm a switchover. p_xids are the transactions of its last
+-- commits, and p_node is the ID of its announcement. p_saw_end means that the former server was
+-- reported to be down right after the caller's latest commit, which is recent.
+CREATE OR REPLACE FUNCTION gopush.enter_term_v3(
+    p_now bigint, p_term uuid, p_commit bigint, p_highest bigint,
+    p_xids bigint[], p_node text, p_saw_end boolean,
     OUT o_term uuid, OUT o_synchronous boolean, OUT o_loss text, OUT o_is_lost boolean
-) LANGUAGE plpgsql AS $$
+) LANGUAGE plpgsql SET client_min_messages = warning AS $$
+DECLARE
+    v_errors text := (gopush.wal_state_v1()).errors;
+    c_missing constant bigint := 9223372036854775807; -- above the number of every commit
 BEGIN
+    IF NOT EXISTS (SELECT FROM gopush.current_term) THEN
+        IF gopush.awaits_confirmations_v1(p_term, p_commit, p_xids, p_node, p_saw_end) THEN
+            o_is_lost := false;
+            RETURN;
+        END IF;
+    END IF;
+    IF NOT gopush.are_committed_v1(p_xids) THEN
+        p_commit := c_missing;
+    END IF;
+
     -- If nothing has changed, nothing is written, so a read-only server can still be read.
     IF NOT EXISTS (SELECT FROM gopush.current_term)
-        OR gopush.has_new_loss_v1(p_term, p_position, p_highest)
+        OR gopush.has_new_loss_v2(p_term, p_commit, p_highest)
     THEN
         PERFORM FROM gopush.meta FOR UPDATE;
         UPDATE gopush.meta SET created = p_now WHERE created = 0;
         IF NOT EXISTS (SELECT FROM gopush.current_term) THEN
             o_loss := gopush.begin_term_v1(p_term);
         END IF;
-        IF o_loss IS NULL AND gopush.has_new_loss_v1(p_term, p_position, p_highest) THEN
+        IF o_loss IS NULL AND gopush.has_new_loss_v2(p_term, p_commit, p_highest) THEN
             o_loss := 'the server lacks a commit that was acknowledged';
         END IF;
         IF o_loss IS NOT NULL THEN
@@ -28,28 +46,7 @@ BEGIN
         END IF;
     END IF;
     SELECT id, synchronous INTO o_term, o_synchronous FROM gopush.current_term;
-    o_is_lost := gopush.lacks_commit_v1(p_term, p_position);
-END $$;
-
--- enter_term_v2 is like enter_term_v1, but takes the number of the caller's latest commit instead
--- of a WAL position. It also makes sure that new IDs are unused, and warns of refused functions.
-CREATE OR REPLACE FUNCTION gopush.enter_term_v2(
-    p_now bigint, p_term uuid, p_commit bigint, p_highest bigint,
-    OUT o_term uuid, OUT o_synchronous boolean, OUT o_loss text, OUT o_is_lost boolean
-) LANGUAGE plpgsql SET client_min_messages = warning AS $$
-DECLARE
-    v_errors text := (gopush.wal_state_v1()).errors;
-    -- For enter_term_v1, these positions are before and after the end of every term.
-    c_survived constant bigint := 0;
-    c_missing  constant bigint := 9223372036854775807;
-BEGIN
-    -- The first call ends the caller's term if necessary, and so fills in term_ends.
-    SELECT * INTO o_term, o_synchronous, o_loss, o_is_lost
-    FROM gopush.enter_term_v1(p_now, p_term, c_survived, p_highest);
-    IF EXISTS (SELECT FROM gopush.term_ends WHERE term = p_term AND last_commit < p_commit) THEN
-        SELECT coalesce(enter_term_v2.o_loss, e.o_loss), e.o_is_lost INTO o_loss, o_is_lost
-        FROM gopush.enter_term_v1(p_now, p_term, c_missing, p_highest) e;
-    END IF;
+    o_is_lost := gopush.lacks_commit_v2(p_term, p_commit);
 
     IF NOT current_setting('transaction_read_only')::boolean THEN
         PERFORM gopush.raise_ids_v1();
@@ -61,7 +58,7 @@ BEGIN
 END $$;
 
 -- begin_term_v1 ends the latest term and begins one for this server. If the change of the server
--- may have lost data, it returns the reason. p_term is as for enter_term_v1. The caller has locked
+-- may have lost data, it returns the reason. p_term is as for enter_term_v3. The caller has locked
 -- the table meta.
 CREATE OR REPLACE FUNCTION gopush.begin_term_v1(p_term uuid) RETURNS text
 LANGUAGE plpgsql AS $$
@@ -72,7 +69,7 @@ DECLARE
     v_loss   text;
     v_is_other_copy boolean := gopush.adopt_copy_v1();
     -- If the server process has kept running, it has lost nothing, and transactions of the old term
-    -- may still commit. The term then ends with this position.
+    -- may still commit. The term then ends with this commit number.
     c_all constant bigint := 9223372036854775807;
 BEGIN
     SELECT * INTO v_server FROM gopush.this_server;
@@ -105,15 +102,12 @@ BEGIN
         v_loss := 'a standby was promoted, and no node can confirm that it has all commits';
     END IF;
 
-    -- Record which commits of the old term have survived. Nodes of version 0.3.0 need the end of
-    -- the replayed WAL. After a clean shutdown nothing was replayed, so they get the current position.
+    -- Record which commits of the old term have survived.
     INSERT INTO gopush.term_ends
     SELECT id, CASE started WHEN v_server.started THEN c_all
                ELSE coalesce(pg_sequence_last_value('gopush.last_commit'), 0) END
     FROM gopush.terms WHERE ended IS NULL ON CONFLICT DO NOTHING;
-    UPDATE gopush.terms SET ended = CASE started WHEN v_server.started THEN c_all
-        ELSE coalesce(coalesce(v_wal.replayed, v_wal.inserted) - '0/0', c_all)
-    END WHERE ended IS NULL;
+    UPDATE gopush.terms SET ended = c_all WHERE ended IS NULL;
 
     INSERT INTO gopush.terms (number, system, timeline, oids, started, synchronous)
     VALUES (coalesce(v_last.number, 0) + 1, coalesce(v_wal.system, 0), coalesce(v_wal.timeline, ''),

@@ -1,16 +1,17 @@
--- lacks_commit_v1 reports whether a commit is missing. The parameters are as for enter_term_v1.
-CREATE OR REPLACE FUNCTION gopush.lacks_commit_v1(p_term uuid, p_position bigint)
+-- lacks_commit_v2 reports whether a commit is missing. The parameters are as for enter_term_v3.
+CREATE OR REPLACE FUNCTION gopush.lacks_commit_v2(p_term uuid, p_commit bigint)
 RETURNS boolean LANGUAGE sql AS $$
-    SELECT p_term IS NOT NULL
-       AND NOT EXISTS (
-           SELECT FROM gopush.terms WHERE id = p_term AND (ended IS NULL OR ended > p_position))
+    SELECT p_term IS NOT NULL AND NOT EXISTS (SELECT FROM gopush.terms WHERE id = p_term)
+        OR EXISTS (
+            SELECT FROM gopush.term_ends e JOIN gopush.terms t ON t.id = e.term
+            WHERE t.id = p_term AND t.ended IS NOT NULL AND e.last_commit < p_commit)
 $$;
 
--- has_new_loss_v1 reports whether a commit is missing, and no node has declared that loss yet. The
--- parameters are as for enter_term_v1.
-CREATE OR REPLACE FUNCTION gopush.has_new_loss_v1(p_term uuid, p_position bigint, p_highest bigint)
+-- has_new_loss_v2 reports whether a commit is missing, and no node has declared that loss yet. The
+-- parameters are as for enter_term_v3.
+CREATE OR REPLACE FUNCTION gopush.has_new_loss_v2(p_term uuid, p_commit bigint, p_highest bigint)
 RETURNS boolean LANGUAGE sql AS $$
-    SELECT gopush.lacks_commit_v1(p_term, p_position)
+    SELECT gopush.lacks_commit_v2(p_term, p_commit)
        AND NOT EXISTS (
            SELECT FROM gopush.current_term t, gopush.meta m
            WHERE t.loss IS NOT NULL AND m.lost >= p_highest)

@@ -85,27 +85,3 @@ BEGIN
     UPDATE gopush.terms SET doubted = clock_timestamp() WHERE id = v_last.id AND doubted IS NULL;
     RETURN true;
 END $$;
-
--- enter_term_v3 is like enter_term_v2, but lets the caller confirm a switchover. p_xids are the
--- transactions of its last commits, and p_node is the ID of its announcement. p_saw_end means that
--- the former server was reported to be down right after the caller's latest commit, which is recent.
-CREATE OR REPLACE FUNCTION gopush.enter_term_v3(
-    p_now bigint, p_term uuid, p_commit bigint, p_highest bigint,
-    p_xids bigint[], p_node text, p_saw_end boolean,
-    OUT o_term uuid, OUT o_synchronous boolean, OUT o_loss text, OUT o_is_lost boolean
-) LANGUAGE plpgsql AS $$
-DECLARE
-    c_missing constant bigint := 9223372036854775807;
-BEGIN
-    IF NOT EXISTS (SELECT FROM gopush.current_term) THEN
-        IF gopush.awaits_confirmations_v1(p_term, p_commit, p_xids, p_node, p_saw_end) THEN
-            o_is_lost := false;
-            RETURN;
-        END IF;
-    END IF;
-    IF NOT gopush.are_committed_v1(p_xids) THEN
-        p_commit := c_missing;
-    END IF;
-    SELECT * INTO o_term, o_synchronous, o_loss, o_is_lost
-    FROM gopush.enter_term_v2(p_now, p_term, p_commit, p_highest);
-END $$;
