@@ -136,7 +136,7 @@ func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report())
 
 // Risks implements admin.Monitor.
 func (m *monitor) Risks() []health.Problem {
-	problems := slices.Concat(m.jwt.risks(), m.settings.loopbackRisks(), m.storage.damageProblems())
+	problems := slices.Concat(m.jwt.risks(), m.settings.loopbackRisks(), m.storage.damageProblems(), m.storage.lossRisks(m.started))
 	if pending := m.settings.pending.Load(); pending != nil {
 		problems = append(problems, *pending)
 	}
