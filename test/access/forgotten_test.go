@@ -1,6 +1,7 @@
 package access
 
 import (
+	"errors"
 	"net/http"
 	"os"
 	"os/exec"
@@ -71,17 +72,29 @@ func TestNodeKeepsItsLocalConfig(t *testing.T) {
 	}
 }
 
-func TestLocalConfigOfAnotherUserIsIgnored(t *testing.T) {
+func TestLocalConfigMustBePrivate(t *testing.T) {
 	testenv.Root(t)
 	t.Parallel()
-	command := exec.Command(testkit.BinaryPath(), "check-config")
-	command.Dir = t.TempDir()
-	file := filepath.Join(command.Dir, "gopush.toml")
-	testkit.WriteFile(t, file, []byte("node = 'planted'"))
-	if err := os.Chown(file, 12345, 12345); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := command.CombinedOutput(); err != nil || strings.Contains(string(out), "planted") || !strings.Contains(string(out), "another user") {
-		t.Errorf("gopush check-config: %v\n%.500s", err, out)
+	for _, tt := range []struct {
+		user, group int
+		mode        os.FileMode
+		want        string
+	}{
+		{12345, 0, 0o644, "another user"},
+		{0, 12345, 0o664, "other users can change it"},
+		{0, 12345, 0o644, "using"},
+		{0, 0, 0o664, "using"}, // The group has the name of the user.
+	} {
+		command := exec.Command(testkit.BinaryPath(), "check-config")
+		command.Dir = t.TempDir()
+		file := filepath.Join(command.Dir, "gopush.toml")
+		testkit.WriteFile(t, file, []byte("node = 'planted'"))
+		if err := errors.Join(os.Chown(file, tt.user, tt.group), os.Chmod(file, tt.mode)); err != nil {
+			t.Fatal(err)
+		}
+		out, err := command.CombinedOutput()
+		if err != nil || strings.Contains(string(out), "planted") != (tt.want == "using") || !strings.Contains(string(out), tt.want) {
+			t.Errorf("gopush check-config with %+v: %v\n%.300s", tt, err, out)
+		}
 	}
 }
