@@ -28,7 +28,7 @@ func (*importCentrifugoCmd) Help() string {
 	return `Reads the file and the CENTRIFUGO_ environment variables, and prints a configuration for gopush, which contains your secrets. Standard error lists every option that was not translated, with what you must do. If the result would give clients more permissions than they have in Centrifugo, the command prints no configuration, lists the options, and exits with 1.
 
     (umask 077; gopush import centrifugo config.json > gopush.toml)
-    gopush serve --config gopush.toml
+    gopush serve
 `
 }
 

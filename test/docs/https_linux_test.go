@@ -155,7 +155,7 @@ func TestDocsBehindCaddy(t *testing.T) {
 	testenv.Program(t, "caddy")
 	proxy, s := testenv.FreeAddress(t), prepareServer(t, testenv.FreeAddress(t), "")
 	testkit.WriteFile(t, filepath.Join(s.root, "settings"), []byte(s.block("toml caddy")))
-	s.run("gopush init --listen " + s.public + `; sed -i -E '/^# \[\[/,/^$/ s/^# //; /Put further settings/r settings' gopush.toml`)
+	s.run("gopush init --origin https://example.com --listen " + s.public + `; sed -i -E '/^# \[\[/,/^$/ s/^# //; /Put further settings/r settings' gopush.toml`)
 	testkit.StartProcess(t, s.command("exec gopush serve --config gopush.toml")).AwaitSubstring("gopush is ready")
 
 	// With a plain address, Caddy orders no certificate.

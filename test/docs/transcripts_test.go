@@ -107,6 +107,7 @@ func (m *sandbox) awaitAnswer(script, want string) {
 
 // isAnswer reports whether a command's output matches the answer that the manual shows.
 func isAnswer(got, want string) bool {
+	got = strings.ReplaceAll(got, "gopush: using ./gopush.toml\n", "") // The manual does not repeat this line.
 	normalize := func(text string) string {
 		text = changingValue.ReplaceAllString(testkit.WithoutIDs(text), "VALUE")
 		return strings.Join(strings.Fields(text), "")
