@@ -53,12 +53,13 @@ const cutOffPathHint = "the path seems to be cut off at a #, which a URL must ha
 // seemsCutOff reports whether key has probably lost a "#" and the ID of its user.
 func (l *listener) seemsCutOff(key string) bool {
 	access := l.cfg.Settings().Access
-	return access != nil && (access.IsCutOff(key) || access.LacksOwner(key))
+	return access != nil && (access.IsCutOff(key) || access.IsSurelyCutOff(key) || access.LacksOwner(key))
 }
 
 // checkURLKey is like checkKey for a key at the end of a URL, where an unescaped "#" cuts it off.
 func (l *listener) checkURLKey(key string) (string, error) {
-	if l.cfg.Settings().Access.IsSurelyCutOff(key) {
+	// A key that lacks a required owner gets a more specific error later.
+	if access := l.cfg.Settings().Access; access.IsSurelyCutOff(key) && !access.LacksOwner(key) {
 		const text = `%w: %[2]q seems to be a key of the namespace "%[2]s#" that was cut off, so its messages would reach the wrong clients; in a URL, write # as %%23`
 		return key, fmt.Errorf(text, message.ErrKey, key)
 	}
@@ -68,6 +69,9 @@ func (l *listener) checkURLKey(key string) (string, error) {
 // checkPathNotCutOff applies checkURLKey to a path that ends in its key. A path that goes on after
 // the key is not cut off, so operators can still list and delete the messages of such a key.
 func (l *listener) checkPathNotCutOff(rt *pathEntry, r *http.Request) (err error) {
+	if rt.pattern == "/v1/keys/{key}" {
+		return nil // serveKeyInfo refuses the key only if it has never held a message.
+	}
 	if key := r.PathValue("key"); strings.HasSuffix(rt.pattern, keyWildcard) && strings.HasSuffix(key, ":") {
 		_, err = l.checkURLKey(key)
 	}

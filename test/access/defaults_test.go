@@ -50,6 +50,7 @@ func TestKeyThatAURLHasCutOffIsRefused(t *testing.T) {
 		{"POST", n.AdminURL("/v1/push/me:#17")},
 		{"PUT", n.AdminURL("/v1/stream/orders:#17")},
 		{"POST", n.AdminURL("/v1/stream/orders:#17")},
+		{"GET", n.AdminURL("/v1/keys/orders:#17")},
 		{"GET", n.PublicURL("/v1/sub/orders:#17")},
 	} {
 		// An event loop reads only the first request of a connection, and net/http all others.
@@ -72,6 +73,7 @@ func TestKeyThatAURLHasCutOffIsRefused(t *testing.T) {
 	if a := expectStatus(t, http.StatusOK, "GET", n.AdminURL("/v1/keys/orders:/messages")); !strings.Contains(a.Body, "lost") {
 		t.Errorf("the messages of the key are %s, want the stored one", a.Body)
 	}
+	expectStatus(t, http.StatusOK, "GET", n.AdminURL("/v1/keys/orders:"))
 }
 
 // byDefault keeps the test kit from turning api_keys_on_loopback off.
