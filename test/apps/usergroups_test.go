@@ -181,23 +181,30 @@ func TestOneUserCannotTakeAllGroupsOfARoom(t *testing.T) {
 	}
 }
 
-// A public live page prints a token that has no user and lists the page's keys.
-func TestListedKeyGivesAVisitorNoSharedGroup(t *testing.T) {
+// A visitor has no user. A public live page, for example, prints a token that lists the page's keys.
+func TestVisitorGetsNoSharedGroup(t *testing.T) {
 	t.Parallel()
-	const namespaces = `[{"prefix":"token:","subscribe":"token"}]`
+	const namespaces = `[{"prefix":"token:","subscribe":"token"},{"prefix":"news:","subscribe":"everybody"}]`
 	n := testkit.StartNode(t, userNodeFlags("--auth", "token", "--namespace", namespaces)...)
 
-	for _, key := range []string{"orders", "token:orders"} {
+	for _, key := range []string{"orders", "token:orders", "news:shop"} {
 		n.AskRedis("XGROUP", "CREATE", key, "workers", "$", "MKSTREAM")
 		backend := n.RedisClient(t)
 		id := backend.XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []string{"msg", "taken"}}).Val()
 		n.AskRedis("XREADGROUP", "GROUP", "workers", "worker", "STREAMS", key, ">")
 		n.AskRedis("XADD", key, "*", "msg", "new")
 
-		claims := signer.MapClaims{"sub": "", "channels": []string{key}}
-		token, _ := signer.NewWithClaims(signer.SigningMethodHS256, claims).SignedString([]byte(testkit.JWTSecret))
-		for _, name := range []string{"", key} { // A client may also send the token for one key.
-			visitor := redis.NewClient(&redis.Options{Addr: n.Public[0], Username: name, Password: token, Protocol: 2, ReadTimeout: testkit.WaitTimeout})
+		sign := func(claims signer.MapClaims) string {
+			token, _ := signer.NewWithClaims(signer.SigningMethodHS256, claims).SignedString([]byte(testkit.JWTSecret))
+			return token
+		}
+		listing := sign(signer.MapClaims{"sub": "", "channels": []string{key}})
+		logins := [][2]string{{"", listing}, {key, listing}, {key, sign(signer.MapClaims{"channel": key})}}
+		if key == "news:shop" {
+			logins = append(logins, [2]string{})
+		}
+		for _, login := range logins {
+			visitor := redis.NewClient(&redis.Options{Addr: n.Public[0], Username: login[0], Password: login[1], Protocol: 2, ReadTimeout: testkit.WaitTimeout})
 			defer visitor.Close()
 
 			for _, command := range [][]any{
@@ -226,6 +233,27 @@ func TestListedKeyGivesAVisitorNoSharedGroup(t *testing.T) {
 		pending := backend.XPending(t.Context(), key, "workers").Val()
 		if pending.Count != 1 || pending.Consumers["worker"] != 1 {
 			t.Errorf("the pending messages of %s are %+v, want one of the worker", key, pending)
+		}
+	}
+}
+
+func TestDevicesAndOpenNodesShareGroups(t *testing.T) {
+	t.Parallel()
+	const key, token = "news:shop", "the-token-of-a-device"
+	for _, auth := range []string{"token", "none"} {
+		n := testkit.StartNode(t, "--auth", auth, "--namespace", `[{"prefix":"news:","subscribe":"everybody"}]`)
+		options := &redis.Options{Addr: n.Public[0], Protocol: 2, ReadTimeout: testkit.WaitTimeout}
+		if auth == "token" {
+			testkit.DoHTTP(t, "POST", n.AdminURL("/v1/keys/"+key+"/tokens"), `{"token":"`+token+`"}`)
+			options.Username, options.Password = key, token
+		}
+		device := redis.NewClient(options)
+		defer device.Close()
+
+		n.AskRedis("XGROUP", "CREATE", key, "device", "$", "MKSTREAM")
+		n.AskRedis("XADD", key, "*", "msg", "new")
+		if err := device.Do(t.Context(), "XREADGROUP", "GROUP", "device", "c", "STREAMS", key, ">").Err(); err != nil {
+			t.Errorf("with auth = %s, XREADGROUP = %v, want the message", auth, err)
 		}
 	}
 }

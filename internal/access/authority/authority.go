@@ -38,6 +38,9 @@ import (
 // otherwise the subscribe hook. To a caller that cannot ask, it is a refusal.
 var ErrAsk = fmt.Errorf("%w", auth.ErrNotAllowed)
 
+// ErrVisitor refuses grant.SharedGroups to a client that may otherwise read the key.
+var ErrVisitor = fmt.Errorf("%w: consumer groups need a token with a user, or a registered token", message.ErrToken)
+
 // Authority implements grant.Issuer. All fields are required, and must not change once it is in
 // use. It is safe for concurrent use, and only the methods with a context block.
 type Authority struct {
@@ -69,7 +72,12 @@ func (a *Authority) Grant(r grant.Request) (_ grant.Grant, err error) {
 		return grant.Grant{}, err
 	}
 
+	// Anybody can be a visitor, so a visitor must not take messages from the backend's workers.
+	isVisitorInGroups := r.Need&grant.SharedGroups != 0 && !r.Credential.IsRegistered() && !a.Access().OpenByDefault
+
 	switch verdict := a.Verdict(r); {
+	case isVisitorInGroups && verdict >= auth.AskBackend:
+		return grant.Grant{}, ErrVisitor
 	case verdict == auth.AskBackend:
 		return grant.Grant{}, ErrAsk
 	case verdict != auth.Allowed:

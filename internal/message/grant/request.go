@@ -22,7 +22,8 @@ const (
 	Count  // learn the number of subscribers
 	Resume // begin a subscription with stored messages, or read a stream
 	// SharedGroups accompanies other rights for a client that reads or changes the consumer groups
-	// which backends use too. It has no rule of its own, but a list of keys does not give it.
+	// which backends use too. With auth = token it needs a registered token, and a list of keys never
+	// gives it.
 	SharedGroups
 )
 
