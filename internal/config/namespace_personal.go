@@ -22,7 +22,7 @@ func (c *Config) checkPersonalNamespaces(add func(name, text string)) {
 	table := c.NamespaceTable()
 	for _, n := range c.Namespaces {
 		prefix := valueOrZero(n.Prefix)
-		if problem := describePersonalConflict(&n, table.For(prefix)); problem != "" {
+		if problem := c.describePersonalConflict(&n, table.For(prefix)); problem != "" {
 			add(namespaceLabel(prefix), problem)
 		}
 	}
@@ -33,12 +33,12 @@ func (c *Config) checkPersonalNamespaces(add func(name, text string)) {
 
 // describePersonalConflict returns why n, whose keys have the policy p, contradicts the setting
 // personal. It returns "" if there is no contradiction.
-func describePersonalConflict(n *Namespace, p *namespace.Policy) string {
+func (c *Config) describePersonalConflict(n *Namespace, p *namespace.Policy) string {
 	switch prefix := valueOrZero(n.Prefix); {
 	case n.Personal != nil && hasTextAfterMarker(prefix):
 		return "personal cannot be set here, because the text after the first # of the prefix would be a part of a user's ID"
-	case n.Personal != nil && !p.IsPersonal && strings.HasSuffix(prefix, "#"):
-		return "personal = false cannot be set for a prefix that ends in #; give the shared keys a prefix without #"
+	case n.Personal != nil && !p.IsPersonal && prefix != "" && (prefix == p.PersonalPrefix || prefix == c.PersonalKeyPrefix):
+		return "personal = false cannot be set for personal_key_prefix, or for an inbox whose prefix ends in #; give the shared keys a prefix without #"
 	case !p.IsPersonal:
 		return ""
 	case n.Personal != nil && overlaps(prefix, eventsKey):

@@ -20,6 +20,7 @@ const noOwnerText = "its namespace sets personal or require_owner, so the key mu
 //	inbox:#ada                   personal_key_prefix                  yes
 //	inbox:likes#ada              an inbox whose prefix ends in "#"    yes
 //	inbox:orders#ada             none; see IsUndeclaredCategory       no
+//	orders:#ada                  subscribe = users                    no
 //	pusher:1:#server-to-user-7   a Pusher app                         no
 //
 // OwnerOf does not block, and allocates only for the user of an app.
@@ -36,7 +37,36 @@ func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
 	if user == "" && a.IsUndeclaredCategory(key) && a.isBesideCategories(key) {
 		user = key[strings.LastIndexByte(key, usersMarker)+1:] // The access rules read this part, too.
 	}
+	if user == "" {
+		user = a.soleSubscriber(key)
+	}
 	return user, false
+}
+
+// soleSubscriber returns the user that key names after "#", if that marker admits this user and no
+// other. It returns "" if the namespace has personal = false. The key must contain the marker.
+func (a *Access) soleSubscriber(key string) string {
+	user := key[strings.LastIndexByte(key, usersMarker)+1:]
+	if strings.Contains(user, ",") || a.IsDeclaredShared(key) {
+		return ""
+	}
+
+	admits := func(user string) bool {
+		q := Query{Action: Subscribe, Key: key, User: user, Proof: message.IdentityProof, ignoresPattern: true}
+		verdict := a.Decide(q)
+		q.WithRules = true
+		return max(verdict, a.Decide(q)) >= AskBackend
+	}
+	if admits(user) && !admits(sampleName) {
+		return user
+	}
+	return ""
+}
+
+// IsDeclaredShared reports whether the namespace of key has personal = false.
+func (a *Access) IsDeclaredShared(key string) bool {
+	policy := a.Namespaces.For(key)
+	return policy.PersonalFrom.IsSet && !policy.IsPersonal
 }
 
 // personalOwner is the part of OwnerOf that concerns personal keys. It never allocates.

@@ -1,6 +1,7 @@
 package auth_test
 
 import (
+	"regexp"
 	"slices"
 	"testing"
 
@@ -65,7 +66,7 @@ func TestOwnerOf(t *testing.T) {
 		"shop#1:orders#ada":   {"ada", false},
 		"inbox:orders#ada,42": {},
 		"news:issue#42":       {},
-		"chat#ada":            {},
+		"chat#ada":            {"ada", false},
 		"chat#ada,ben":        {},
 	} {
 		if user, isPersonal := a.OwnerOf(key); user != want.user || isPersonal != want.isPersonal {
@@ -108,11 +109,50 @@ func TestPrivateMarkerAppliesInAPersonalNamespace(t *testing.T) {
 
 func TestKeptPrefixes(t *testing.T) {
 	t.Parallel()
-	if got := mixedOwners().KeptPrefixes(); !slices.Equal(got, []string{"chat"}) {
-		t.Errorf("KeptPrefixes() = %q, want only chat", got)
+	if got := mixedOwners().KeptPrefixes(); got != nil {
+		t.Errorf("KeptPrefixes() = %q, want none", got)
 	}
-	if got := mixedOwners(namespace.Namespace{Prefix: "chat", IsPersonal: new(true)}).KeptPrefixes(); got != nil {
-		t.Errorf("with the setting personal, KeptPrefixes() = %q, want none", got)
+	if got := mixedOwners(namespace.Namespace{Prefix: "chat", IsPersonal: new(false)}).KeptPrefixes(); !slices.Equal(got, []string{"chat"}) {
+		t.Errorf("with personal = false, KeptPrefixes() = %q, want only chat", got)
+	}
+}
+
+func TestKeyBelongsToTheOnlyUserThatItsMarkerAdmits(t *testing.T) {
+	t.Parallel()
+	const users, token = namespace.Users, namespace.Token
+	for name, tt := range map[string]struct {
+		namespace.Namespace
+		isOpen, ignoresMarkers, isOwned bool
+	}{
+		"users":               {Namespace: namespace.Namespace{Subscribe: users}, isOwned: true},
+		"everybody":           {Namespace: namespace.Namespace{Subscribe: namespace.Everybody}, isOwned: true},
+		"backend":             {Namespace: namespace.Namespace{Subscribe: namespace.Backend}, isOwned: true},
+		"a rule":              {Namespace: namespace.Namespace{Subscribe: users, IsRule: true}, isOwned: true},
+		"a pattern":           {Namespace: namespace.Namespace{Subscribe: users, KeyPattern: regexp.MustCompile(`^k:#\w+$`)}, isOwned: true},
+		"markers $#":          {Namespace: namespace.Namespace{Subscribe: token, Markers: namespace.MarkersUsers}, isOwned: true},
+		"markers $":           {Namespace: namespace.Namespace{Subscribe: users, Markers: namespace.MarkersPrivate}},
+		"token":               {Namespace: namespace.Namespace{Subscribe: token}},
+		"nobody":              {Namespace: namespace.Namespace{Subscribe: namespace.Nobody}},
+		"personal = false":    {Namespace: namespace.Namespace{Subscribe: users, IsPersonal: new(false)}},
+		"ignored markers":     {Namespace: namespace.Namespace{Subscribe: users}, ignoresMarkers: true},
+		"a rule, open node":   {Namespace: namespace.Namespace{Subscribe: users, IsRule: true}, isOpen: true},
+		"no class":            {},
+		"no class, open node": {isOpen: true},
+	} {
+		tt.Prefix = "k:#"
+		a := newAccess(tt.isOpen, tt.Namespace)
+		a.IgnoreMarkers = tt.ignoresMarkers
+		if user, isPersonal := a.OwnerOf("k:#17"); (user == "17") != tt.isOwned || isPersonal {
+			t.Errorf("%s: OwnerOf = %q, %v; want an owner: %v, and no personal key", name, user, isPersonal, tt.isOwned)
+		}
+		if hasRules := a.OwnershipRules() != ""; hasRules != tt.isOwned {
+			t.Errorf("%s: there are rules for the index: %v, want %v", name, hasRules, tt.isOwned)
+		}
+		for _, key := range []string{"k:#17,18", "k:#"} {
+			if user, _ := a.OwnerOf(key); user != "" {
+				t.Errorf("%s: %s belongs to %q", name, key, user)
+			}
+		}
 	}
 }
 
@@ -123,11 +163,12 @@ func TestOwnershipRulesChangeWithTheOwners(t *testing.T) {
 	}
 	for change, want := range map[namespace.Namespace]bool{
 		{Prefix: "chat", IsPersonal: new(true)}:       true,
+		{Prefix: "room:", Subscribe: namespace.Users}: true,
 		{Prefix: "inbox:", IsPersonal: new(true)}:     true,
 		{Prefix: "own:all:", IsPersonal: new(false)}:  true,
 		{Prefix: "inbox:orders#"}:                     true,
 		{Prefix: "own:", MaxStored: 5}:                false,
-		{Prefix: "room:", Subscribe: namespace.Users}: false,
+		{Prefix: "room:", Subscribe: namespace.Token}: false,
 	} {
 		if got := mixedOwners(change).OwnershipRules() != mixedOwners().OwnershipRules(); got != want {
 			t.Errorf("the namespace %q changes the rules: %v, want %v", change.Prefix, got, want)

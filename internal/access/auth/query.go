@@ -30,6 +30,9 @@ type Query struct {
 
 	IsConnected  bool // the client has identified itself, so Access.RequiresTokens is satisfied
 	IsSubscribed bool // the client subscribes to Key, or is about to
+
+	// ignoresPattern keeps key_pattern from hiding the rules of a prefix from its sample key.
+	ignoresPattern bool
 }
 
 func (q Query) hasTokenForKey() bool { return q.Proof == message.TokenProof }

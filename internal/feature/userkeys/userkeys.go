@@ -166,10 +166,10 @@ func EntryOf(access *auth.Access, key string) (store.Item, bool) {
 // needs no entry, because its name follows from the user.
 func indexedOwner(access *auth.Access, key string) string {
 	user, isPersonal := access.OwnerOf(key)
-	if user == "" || isPersonal || access.IsUndeclaredCategory(key) {
-		return user
+	if user != "" && !isPersonal && access.Apps != nil && access.Apps.UserOfKey(key) != "" {
+		return ""
 	}
-	return ""
+	return user
 }
 
 // entriesOf returns the entries of those keys that get one.
