@@ -34,9 +34,7 @@ func DescribeRights(cfg *config.Config) string {
 		fmt.Fprintf(&out, "# The row \"\" applies only to keys without %q. Clients cannot use other keys that have no row.\n", cfg.NamespaceSeparator)
 	}
 	if anyPolicy(access.Namespaces, func(p *namespace.Policy) bool { return p.Resume != namespace.ResumeDefault }) {
-		out.WriteString("# A client that may subscribe can also read the stored messages, unless resume forbids that.\n")
-	} else {
-		out.WriteString("# A client that may subscribe can also read the stored messages, whatever history says.\n")
+		out.WriteString("# Where resume is always or requested, subscribers can read the stored messages, whatever history says.\n")
 	}
 	if anyPolicy(access.Namespaces, func(p *namespace.Policy) bool { return p.Markers != namespace.MarkersDefault }) {
 		out.WriteString("# Where a namespace sets subscribe_markers, those markers decide only who may subscribe.\n")

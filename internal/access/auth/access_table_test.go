@@ -30,7 +30,8 @@ func TestOpeningsNameTheWidestGroupThatGainsAccess(t *testing.T) {
 	}{
 		{ns{Subscribe: all}, ns{Subscribe: users}, "[]"},
 		{ns{}, ns{Subscribe: users}, "[{k every user}]"},
-		{ns{}, ns{Subscribe: all, History: nobody}, "[{k every client}]"},
+		{ns{}, ns{Subscribe: all, History: nobody}, "[]"},
+		{ns{}, ns{Subscribe: all, History: nobody, Resume: namespace.ResumeAlways}, "[{k every client}]"},
 		{ns{}, ns{Subscribe: all, History: nobody, Resume: namespace.ResumeHistory}, "[]"},
 		{ns{Subscribe: nobody}, ns{}, "[{k clients with a token for the key}]"},
 		{ns{Subscribe: users}, ns{Subscribe: users, Markers: namespace.MarkersPrivate}, "[{k other users than those that a key names after #}]"},

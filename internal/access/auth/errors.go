@@ -42,7 +42,7 @@ var (
 	ErrNamespace  = withDetail(ErrNotAllowed, "the namespace does not exist")
 	ErrKeyPattern = withDetail(ErrNotAllowed, "the key does not match key_pattern")
 	ErrNoOwner    = withDetail(ErrNotAllowed, "%s", noOwnerText)
-	ErrResume     = withDetail(ErrNotAllowed, "the setting resume does not let this client read missed messages; subscribe without a position and a device")
+	ErrResume     = withDetail(ErrNotAllowed, "the setting history or resume does not let this client read missed messages; subscribe without a position and a device")
 )
 
 // ErrKeySet means that a token cannot be verified now, because the keys of the identity provider

@@ -34,7 +34,18 @@ func (a *Authority) UsesToken(r grant.Request) bool {
 // MayResume reports whether the subscriber of r has the right grant.Resume. Like Verdict, it gives
 // no access.
 func (a *Authority) MayResume(r grant.Request) bool {
-	access, q := a.Access(), queryOf(&r, auth.Subscribe)
+	access := a.Access()
+	if mayResume(access, r) {
+		return true
+	}
+
+	// Without the setting resume, the right to the history is enough, whichever rule gives it.
+	r.IsSubscribed = true
+	return access.Namespaces.For(r.Key).Resume == namespace.ResumeDefault && decide(access, &r, auth.History) == auth.Allowed
+}
+
+func mayResume(access *auth.Access, r grant.Request) bool {
+	q := queryOf(&r, auth.Subscribe)
 	switch r.Rules {
 	case grant.Signed:
 		return true

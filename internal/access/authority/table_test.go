@@ -111,6 +111,17 @@ func sections() (all []section) {
 			namespace.Namespace{Prefix: "me#", Subscribe: token, History: namespace.Subscribers},
 		)}},
 		{"no personal keys", "ann", auth.Access{}},
+		{"history without resume", "unset nobody users token subscribers backend always rule plain-rule", auth.Access{Namespaces: table(
+			namespace.Namespace{Subscribe: everybody},
+			namespace.Namespace{Prefix: "nobody", History: namespace.Nobody},
+			namespace.Namespace{Prefix: "users", History: users},
+			namespace.Namespace{Prefix: "token", History: token},
+			namespace.Namespace{Prefix: "subscribers", History: namespace.Subscribers},
+			namespace.Namespace{Prefix: "backend", History: backend},
+			namespace.Namespace{Prefix: "always", History: namespace.Nobody, Resume: namespace.ResumeAlways},
+			namespace.Namespace{Prefix: "rule", Subscribe: everybody, History: namespace.Nobody, IsRule: true},
+			namespace.Namespace{Prefix: "plain-rule", Subscribe: namespace.Nobody, History: namespace.Nobody, IsRule: true},
+		)}},
 		{"resume", "always requested requested-token history", auth.Access{Namespaces: table(
 			namespace.Namespace{Subscribe: everybody, History: users},
 			namespace.Namespace{Prefix: "always", Resume: namespace.ResumeAlways},
