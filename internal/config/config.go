@@ -135,17 +135,17 @@ type Config struct {
 	WebPushMaxPerUser     int      `group:"webpush" name:"webpush.max-per-user" default:"1000" min:"1" max:"100000" reload:"yes" help:"Maximum number of Web Push subscriptions of one user. A browser has one subscription for each key."`
 
 	// Store.
-	Data            string   `group:"store" default:"./gopush-data" help:"Directory of the embedded store. It is created if it does not exist. With Redis, a single node keeps its last checkpoint here."`
-	Store           string   `group:"store" default:"pebble" oneof:"pebble,memory,redis,postgres" help:"Where messages are stored: pebble (on disk, survives a crash), memory (lost at exit), or redis or postgres (shared by the nodes of a cluster)."`
-	AdoptStore      string   `group:"store" placeholder:"ID" help:"ID of a Redis or PostgreSQL store that this node may use although the store knows none of its API keys and signing keys. A node that refuses such a store prints the ID. The setting is needed for only one start."`
-	CacheBytes      Bytes    `group:"store" default:"16MiB" min:"1" max:"1TiB" help:"Size of the embedded store's read cache. The store uses up to 16 MiB more for writes."`
-	MinFreeBytes    Bytes    `group:"store" default:"256MiB" min:"0" max:"1PiB" help:"The embedded store refuses new messages when less than this much disk space is free. 0 disables the check."`
-	RecordsKeep     Duration `group:"store" default:"7d" min:"0s" max:"3650d" help:"How long the node keeps records of closed connections, which gopush why uses. 0 disables the records."`
-	RecordsMaxBytes Bytes    `group:"store" default:"1GiB" min:"16MiB" max:"1PiB" help:"Maximum disk space for the connection records in the data directory. The oldest records are removed first."`
-	RevocationsKeep Duration `group:"store" default:"30d" min:"1s" max:"36500d" reload:"yes" help:"How long the tokens of a user stay revoked. Set it to at least the lifetime of your longest-lived JWTs. It is also the longest lifetime of a new registered token that belongs to a user. A change applies to later revocations."`
-	LastSeenKeep    Duration `group:"store" default:"30d" min:"0s" max:"36500d" reload:"yes" help:"How long the store remembers when a user was last connected. 0 disables this."`
-	PositionsKeep   Duration `group:"store" default:"90d" min:"1s" max:"36500d" reload:"yes" help:"How long the position of a device, or a read marker, is kept after its last use. A device that returns later gets all stored messages."`
-	DefaultExpire   Duration `group:"store" default:"7d" min:"1s" max:"36500d" reload:"yes" help:"How long a message is stored if its HTTP push does not specify expire, or if a client publishes it. A namespace can override this."`
+	Data            string       `group:"store" default:"./gopush-data" help:"Directory of the embedded store. It is created if it does not exist. With Redis, a single node keeps its last checkpoint here."`
+	Store           string       `group:"store" default:"pebble" oneof:"pebble,memory,redis,postgres" help:"Where messages are stored: pebble (on disk, survives a crash), memory (lost at exit), or redis or postgres (shared by the nodes of a cluster)."`
+	AdoptStore      string       `group:"store" placeholder:"ID" help:"ID of a Redis or PostgreSQL store that this node may use although the store knows none of its API keys and signing keys. A node that refuses such a store prints the ID. The setting is needed for only one start."`
+	CacheBytes      Bytes        `group:"store" default:"16MiB" min:"1" max:"1TiB" help:"Size of the embedded store's read cache. The store uses up to 16 MiB more for writes."`
+	MinFreeBytes    Bytes        `group:"store" default:"256MiB" min:"0" max:"1PiB" help:"The embedded store refuses new messages when less than this much disk space is free. 0 disables the check."`
+	RecordsKeep     Duration     `group:"store" default:"7d" min:"0s" max:"3650d" help:"How long the node keeps records of closed connections, which gopush why uses. 0 disables the records."`
+	RecordsMaxBytes Bytes        `group:"store" default:"1GiB" min:"16MiB" max:"1PiB" help:"Maximum disk space for the connection records in the data directory. The oldest records are removed first."`
+	RevocationsKeep AutoDuration `group:"store" default:"auto" min:"1s" max:"36500d" reload:"yes" help:"How long the tokens of a user stay revoked. With auto, that is 30d, or as long as the longest-lived JWT that a node has accepted. The value (30d with auto) is also the longest lifetime of a new registered token that belongs to a user. A change applies to later revocations."`
+	LastSeenKeep    Duration     `group:"store" default:"30d" min:"0s" max:"36500d" reload:"yes" help:"How long the store remembers when a user was last connected. 0 disables this."`
+	PositionsKeep   Duration     `group:"store" default:"90d" min:"1s" max:"36500d" reload:"yes" help:"How long the position of a device, or a read marker, is kept after its last use. A device that returns later gets all stored messages."`
+	DefaultExpire   AutoDuration `group:"store" default:"auto" min:"1s" max:"36500d" reload:"yes" help:"How long a message is stored if its HTTP push does not specify expire, or if a client publishes it. With auto, that is 90d in inboxes and in the keys of personal_key_prefix, and 7d elsewhere. A namespace can override this."`
 
 	// Redis, the store that the nodes of a cluster share.
 	RedisAddress        []string `group:"redis" name:"redis.address" placeholder:"HOST:PORT" help:"Addresses of Redis: one server, some servers of a Redis Cluster, or the Sentinels if redis.sentinel_master is set. It may also be one redis:// or rediss:// URL."`

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 	"strings"
@@ -50,3 +51,42 @@ func (d *Duration) UnmarshalText(text []byte) error {
 	*d = Duration(parsed)
 	return nil
 }
+
+// AutoDuration is a Duration whose default depends on more than the setting. The zero value has the
+// text form "auto".
+type AutoDuration Duration
+
+// Or returns d, or the given duration if d is auto.
+func (d AutoDuration) Or(auto time.Duration) time.Duration { return cmp.Or(time.Duration(d), auto) }
+
+// String returns d in the form that UnmarshalText accepts.
+func (d AutoDuration) String() string {
+	if d == 0 {
+		return "auto"
+	}
+	return Duration(d).String()
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (d AutoDuration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler. A duration of 0 is an error.
+func (d *AutoDuration) UnmarshalText(text []byte) error {
+	if string(text) == "auto" {
+		*d = 0
+		return nil
+	}
+	if err := (*Duration)(d).UnmarshalText(text); err != nil {
+		return err
+	}
+	if *d == 0 {
+		return errors.New("must be auto, or more than 0s")
+	}
+	return nil
+}
+
+// MessageLifetime returns how long a message outside of inboxes is stored by default.
+func (c *Config) MessageLifetime() time.Duration { return c.DefaultExpire.Or(7 * day) }
+
+// RevocationLifetime returns how long a revocation lasts at least.
+func (c *Config) RevocationLifetime() time.Duration { return c.RevocationsKeep.Or(30 * day) }

@@ -34,6 +34,9 @@ func TestValuesReadAndPrint(t *testing.T) {
 		{new(config.Bytes), "MiB", refused},
 		{new(config.Bytes), "", refused},
 
+		{new(config.AutoDuration), "auto", "auto"},
+		{new(config.AutoDuration), "24h", "1d"},
+		{new(config.AutoDuration), "0s", refused},
 		{new(config.Duration), "0s", "0s"},
 		{new(config.Duration), "90s", "1m30s"},
 		{new(config.Duration), "60m", "1h"},
@@ -81,8 +84,8 @@ func TestValuesReadAndPrint(t *testing.T) {
 func TestValuesAreInTheirUnits(t *testing.T) {
 	t.Parallel()
 	c := config.Default()
-	if c.MaxMessageBytes != 1<<20 || time.Duration(c.DefaultExpire) != 7*24*time.Hour {
-		t.Errorf("1MiB = %d bytes, 7d = %d ns", c.MaxMessageBytes, c.DefaultExpire)
+	if c.MaxMessageBytes != 1<<20 || c.MessageLifetime() != 7*24*time.Hour {
+		t.Errorf("1MiB = %d bytes, 7d = %d ns", c.MaxMessageBytes, c.MessageLifetime())
 	}
 }
 
@@ -94,6 +97,18 @@ func TestLoopbackIsThisMachineOnly(t *testing.T) {
 	} {
 		if got := (config.Address{HostPort: hostPort}).Loopback(); got != want {
 			t.Errorf("Loopback(%q) = %t, want %t", hostPort, got, want)
+		}
+	}
+}
+
+func TestInboxesKeepMessagesLongerUnlessDefaultExpireIsSet(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	for value, want := range map[string][2]time.Duration{"": {7 * day, 90 * day}, "7d": {7 * day, 7 * day}, "200d": {200 * day, 200 * day}} {
+		c, err := config.Load([]string{"--personal-key-prefix", "me#"}, []string{"GOPUSH_DEFAULT_EXPIRE=" + value})
+		table := c.NamespaceTable()
+		if got := [2]time.Duration{table.ExpireOf("k"), table.ExpireOf("me#42")}; got != want || err != nil {
+			t.Errorf("with default_expire = %q, the lifetimes are %v, error %v; want %v", value, got, err, want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"math"
+	"strings"
 	"time"
 
 	"gopush/internal/message"
@@ -28,10 +29,29 @@ func (t *Table) SetLifetime(push *message.Push, chosen time.Duration) (isDecided
 	}
 	policy := t.For(push.Key)
 	if policy.ExpireFrom.IsSet || chosen == DefaultLifetime {
-		push.Expire = policy.Expire
+		push.Expire = t.expireOf(push.Key, policy)
 	}
 	if push.Expire == 0 {
 		push.IdemKey = nil
 	}
 	return policy.ExpireFrom.IsSet
+}
+
+// ExpireOf returns how long a message of key is stored if its push does not say so. Unlike
+// Policy.Expire, it considers Defaults.PersonalPrefix, which has no policy of its own.
+func (t *Table) ExpireOf(key string) time.Duration { return t.expireOf(key, t.For(key)) }
+
+func (t *Table) expireOf(key string, policy *Policy) time.Duration {
+	if t != nil && t.defaults.PersonalPrefix != "" && strings.HasPrefix(key, t.defaults.PersonalPrefix) {
+		return t.inboxExpire(policy)
+	}
+	return policy.Expire
+}
+
+// inboxExpire returns the lifetime of the messages in an inbox with the given policy.
+func (t *Table) inboxExpire(policy *Policy) time.Duration {
+	if policy.ExpireFrom.IsSet || t.defaults.InboxExpire == 0 {
+		return policy.Expire
+	}
+	return t.defaults.InboxExpire
 }

@@ -13,6 +13,11 @@ type Defaults struct {
 	PublishRate, PublishBytes int
 	Streams                   Streams
 
+	// InboxExpire replaces Expire in inboxes, and in the keys that begin with PersonalPrefix. Both
+	// fields may be zero.
+	InboxExpire    time.Duration
+	PersonalPrefix string
+
 	// Separator ends the name of the namespace in a key. If it is not empty, the empty prefix
 	// applies only to the keys that name no namespace, and other prefixes inherit nothing from it.
 	Separator string
@@ -25,6 +30,7 @@ type Table struct {
 
 	personalPrefixes []string
 
+	defaults  Defaults
 	separator string
 	unknown   Policy // for the keys that name a namespace which does not exist
 }
@@ -47,7 +53,7 @@ func New(defaults Defaults, namespaces ...Namespace) *Table {
 		Expire: defaults.Expire, PublishLimits: PublishLimits{Rate: defaults.PublishRate, Bytes: defaults.PublishBytes},
 		Streams: defaults.Streams,
 	}}
-	t := &Table{entries: []entry{base}, separator: defaults.Separator, unknown: unknownPolicy(base)}
+	t := &Table{entries: []entry{base}, defaults: defaults, separator: defaults.Separator, unknown: unknownPolicy(base)}
 	byPrefix := func(a, b Namespace) int { return strings.Compare(a.Prefix, b.Prefix) }
 	for _, n := range slices.SortedStableFunc(slices.Values(namespaces), byPrefix) {
 		// In sorted order, "a:" comes before "a:b:". So the entry that n inherits from is already
@@ -63,6 +69,9 @@ func New(defaults Defaults, namespaces ...Namespace) *Table {
 		t.entries[at].apply(&n)
 	}
 	for prefix, policy := range t.All() {
+		if policy.IsInbox {
+			policy.Expire = t.inboxExpire(policy)
+		}
 		if prefix != "" && prefix == policy.PersonalPrefix {
 			t.personalPrefixes = append(t.personalPrefixes, prefix)
 		}

@@ -44,6 +44,9 @@ func DescribeRights(cfg *config.Config) string {
 	}
 	if cfg.PersonalKeyPrefix != "" {
 		fmt.Fprintf(&out, "# A key that begins with %q is reserved for the user whose ID follows.\n", cfg.PersonalKeyPrefix)
+		if expire := access.Namespaces.ExpireOf(cfg.PersonalKeyPrefix); expire != access.Namespaces.For(cfg.PersonalKeyPrefix).Expire {
+			fmt.Fprintf(&out, "# Such a key keeps its messages for %v.\n", config.Duration(expire))
+		}
 	}
 	for _, prefix := range access.Namespaces.PersonalPrefixes() {
 		if prefix != cfg.PersonalKeyPrefix {

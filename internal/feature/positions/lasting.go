@@ -82,8 +82,10 @@ func (s *Service) LongestKeep() time.Duration {
 // keepOfMarks returns how long the marks that concern a whole key last at least after they were
 // written. In an inbox, that covers the usual lifetime of a message.
 func (c *Config) keepOfMarks(key string) time.Duration {
-	if policy := c.Access().Namespaces.For(key); policy.IsInbox {
-		return max(c.keep(), policy.Expire+c.renewalPeriod())
+	access := c.Access()
+	hasPersonalPrefix := access.PersonalPrefix != "" && strings.HasPrefix(key, access.PersonalPrefix)
+	if hasPersonalPrefix || access.Namespaces.For(key).IsInbox {
+		return max(c.keep(), access.Namespaces.ExpireOf(key)+c.renewalPeriod())
 	}
 	return c.keep()
 }
