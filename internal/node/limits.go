@@ -24,7 +24,7 @@ func (n *features) limitUses() []limitUse {
 	cfg := n.settings.config()
 	revoked, maxRevoked := n.users.CountRevoked()
 	uses := []limitUse{
-		{int64(revoked), int64(maxRevoked), "revocations are at %d %% of their limit, at which bans and erasures fail, so lower revocations_keep if your tokens expire sooner"},
+		{int64(revoked), int64(maxRevoked), "revocations are at %d %% of their limit, at which the oldest end early or bans and erasures fail, so let your tokens expire sooner and lower revocations_keep"},
 		{int64(n.hub.Patterns()), int64(cfg.MaxPatterns), "subscribed patterns are at %d %% of max_patterns, at which new patterns are refused, so raise that setting"},
 	}
 	if n.events.keeper != nil {

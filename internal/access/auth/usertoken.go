@@ -73,7 +73,7 @@ func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (messag
 	credential, err := t.lookUp(ctx, key, token)
 	if err == nil && bearer != nil {
 		credential.Bearer = bearer
-		t.jwt.noteAccepted(bearer.User, bearer.IssuedAt)
+		t.jwt.noteAccepted(bearer.User, bearer.IssuedAt, 0)
 	}
 	return credential, err
 }

@@ -3,6 +3,7 @@ package auth_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"gopush/internal/access/auth"
 	"gopush/internal/message"
@@ -37,7 +38,7 @@ func TestUsersOfAllTokensAreCheckedAndReported(t *testing.T) {
 		HMACSecret: []byte(hmacSecret), Now: c.Now, Audience: "push",
 		Revoked: func(user string, _ int64) bool { return user != "ann" }, IsAppUser: func(user string) bool { return user == "app" },
 	})
-	j.OnAccept(func(user string, _ int64) { accepted = append(accepted, user) })
+	j.OnAccept(func(user string, _ int64, _ time.Duration) { accepted = append(accepted, user) })
 	tokens.AcceptJWTs(j)
 	signed := func(claims string) string { return signHMAC(t, `{"channel":"k",`+claims+`}`) }
 	for token, want := range map[string]error{

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"gopush/internal/base/promise"
@@ -27,7 +29,7 @@ const (
 )
 
 // ErrTooManyRevocations means that no further user can be revoked until some revocations expire.
-var ErrTooManyRevocations = fmt.Errorf("the tokens of %d users are revoked, which is the limit; lowering revocations_keep makes future revocations expire sooner", maxRevocations)
+var ErrTooManyRevocations = fmt.Errorf("the tokens of %d users are revoked, which is the limit; lowering revocations_keep lets the oldest revocations make room", maxRevocations)
 
 // revocations is this node's copy of the revocations in the store.
 type revocations struct {
@@ -39,6 +41,9 @@ type revocations struct {
 	// storeCreated is store.Created as of the last write-back; owned by restoreAfterLoss.
 	storeCreated int64
 
+	hasHashes  atomic.Bool // byUser has had a result of hashUser
+	makingRoom sync.Mutex
+
 	mu     sync.RWMutex
 	byUser *table       // the latest revocation of each user
 	found  []revocation // those that sync has added since the last call of takeFound
@@ -46,6 +51,7 @@ type revocations struct {
 	// refusing is the number of users whose tokens are refused beyond the Unix second countedAt.
 	refusing  int
 	countedAt int64
+	floor     int64 // revocations with a lower cutoff refuse no tokens; see makeRoom
 }
 
 func newRevocations(cfg *Config) *revocations {
@@ -60,7 +66,8 @@ func newRevocations(cfg *Config) *revocations {
 func (rs *revocations) get(user string) (terms, bool) {
 	rs.mu.RLock()
 	defer rs.mu.RUnlock()
-	return rs.byUser.get(user)
+	t, ok := rs.byUser.get(user)
+	return rs.applyFloor(t), ok
 }
 
 // count returns the number of revocations that count towards the limit.
@@ -72,6 +79,11 @@ func (rs *revocations) count() int {
 
 // covers reports whether a token that was issued to user at the given Unix second is revoked.
 func (rs *revocations) covers(user string, issuedAt int64) bool {
+	return rs.refuses(user, issuedAt) || rs.hasHashes.Load() && rs.refuses(hashUser(user), issuedAt)
+}
+
+// refuses is like covers, but looks only at the revocation that is kept under the given name.
+func (rs *revocations) refuses(user string, issuedAt int64) bool {
 	t, ok := rs.get(user)
 	return ok && t.includes(issuedAt) && rs.cfg.Now().Unix() < t.Expires && promise.Bans.IsKept()
 }
@@ -90,6 +102,9 @@ func (rs *revocations) add(r revocation) bool {
 	known, _ := rs.byUser.get(r.User)
 	if !r.isAfter(&known) {
 		return false
+	}
+	if strings.HasPrefix(r.User, hashPrefix) {
+		rs.hasHashes.Store(true)
 	}
 	r.inherit(&known)
 	rs.byUser.set(r.User, r.terms)
@@ -113,8 +128,11 @@ func (rs *revocations) markReturned(user string, version int64) {
 }
 
 // create completes r so that it covers the tokens that are issued up to the end of the current
-// second, and stores it. It does not add the revocation to rs.byUser.
+// second, and stores it. It only raises r.Expires, and does not add the revocation to rs.byUser.
 func (rs *revocations) create(ctx context.Context, r revocation) (revocation, error) {
+	if err := rs.makeRoom(ctx); err != nil {
+		return revocation{}, err
+	}
 	previous, hasPrevious := rs.get(r.User)
 	now := rs.cfg.Now()
 	if previous.Expires <= now.Unix() && rs.count() >= rs.limit {
@@ -122,7 +140,7 @@ func (rs *revocations) create(ctx context.Context, r revocation) (revocation, er
 	}
 	r.Cutoff, r.Made = max(now.Unix()+1, previous.Cutoff), max(now.UnixMilli(), previous.version()+1)
 	r.inherit(&previous)
-	r.Expires = slices.Max(append([]int64{r.Cutoff}, r.Ahead...)) + int64(rs.cfg.RevocationsKeep()/time.Second)
+	r.Expires = max(r.Expires, slices.Max(append([]int64{r.Cutoff}, r.Ahead...))+int64(rs.cfg.RevocationsKeep()/time.Second))
 	ctx, cancel := context.WithTimeout(ctx, rs.cfg.StoreTimeout)
 	defer cancel()
 	if err := rs.cfg.Store.PutItems(store.WithReserve(ctx), []store.Item{r.item()}); err != nil {
@@ -141,6 +159,7 @@ func (rs *revocations) forgetExpired(now int64) int {
 	defer rs.mu.Unlock()
 	rs.refusing, rs.countedAt = 0, now
 	rs.byUser.deleteFunc(func(t terms) bool {
+		t = rs.applyFloor(t)
 		rs.refusing += rs.countOf(&t)
 		return t.end() <= now
 	})
@@ -153,7 +172,7 @@ func (rs *revocations) forgetExpired(now int64) int {
 
 // countOf returns 1 if t counts towards the limit, and otherwise 0. The caller holds rs.mu.
 func (rs *revocations) countOf(t *terms) int {
-	if t.Expires > rs.countedAt {
+	if rs.applyFloor(*t).Expires > rs.countedAt {
 		return 1
 	}
 	return 0

@@ -146,7 +146,7 @@ func (rs *revocations) syncAll(ctx context.Context) error {
 	}
 	// A surplus remains if the previous revocation of a user could not be deleted.
 	rs.reads.surplus = max(stored-known, 0)
-	return nil
+	return rs.makeRoom(ctx) // Other nodes may have made room only in the store and for themselves.
 }
 
 // takeFound returns the revocations that sync has added since the previous call.

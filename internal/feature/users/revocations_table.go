@@ -3,6 +3,7 @@ package users
 import (
 	"cmp"
 	"hash/maphash"
+	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -110,6 +111,24 @@ func (tb *table) set(user string, t terms) {
 		*bucket = append(make([]row, 0, n+n/8+1), *bucket...)
 	}
 	*bucket = slices.Insert(*bucket, i, r)
+}
+
+// all returns the terms of all users.
+func (tb *table) all() iter.Seq[terms] {
+	return func(yield func(terms) bool) {
+		for _, t := range tb.unusual {
+			if !yield(t) {
+				return
+			}
+		}
+		for _, rows := range &tb.buckets {
+			for i := range rows {
+				if !yield(rows[i].unpack()) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // deleteFunc calls hasEnded once for each user, and removes those for which it returns true.

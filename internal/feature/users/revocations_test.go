@@ -14,8 +14,6 @@ import (
 	"gopush/internal/store"
 )
 
-const day = 24 * time.Hour
-
 // storeRevocation stores the revocation of another node, which was made some time ago.
 func (f *fixture) storeRevocation(t *testing.T, user string, age time.Duration) {
 	t.Helper()
