@@ -174,6 +174,7 @@ func (c *Client) applyRefresh(s gateway.Session, result *hooks.Refreshed) {
 	}
 	if result.Meta != nil {
 		c.setMeta(result.Meta)
+		s.SetStateSize(len(result.Meta))
 	}
 	c.expireAt(s, result.Expires)
 }

@@ -201,6 +201,7 @@ func (sv *Service) useIdentity(s gateway.Session, id *Identity) (refreshAt time.
 	c := clientOf(s)
 	s.SetIdentity(id.Identity())
 	c.setMeta(id.Meta)
+	s.SetStateSize(len(id.Meta))
 	c.hasNoCredential = id.Signer == 0 && !id.ByHook
 	c.signer, c.serverRefreshes = id.Signer, id.ByHook || sv.guard.Hooks.Has(hooks.Refresh)
 	c.expireAt(s, id.Expires)

@@ -12,9 +12,9 @@ import (
 )
 
 // The setting max_memory_bytes limits the total memory of all connections: pending output,
-// incomplete input, requests in progress, and pages read for catch-up. Above the limit, the largest
-// connections are closed until the total is below it. A small connection is never closed while a
-// larger one exists.
+// incomplete input, requests in progress, pages read for catch-up, and long texts from tokens. Above
+// the limit, the largest connections are closed until the total is below it. A small connection is
+// never closed while a larger one exists.
 //
 // Connections without a credential (peers.go) are closed first while they use more than an
 // eighth of the limit. So they cannot displace subscribers, and connecting clients are not closed
@@ -38,10 +38,10 @@ type memoryGuard struct {
 	// connections remain to be closed, or if the limit has changed.
 	recheck bool
 	extra   map[uint32]int // bytes that other parts hold for a connection, by its index
+	states  map[uint32]int // the part of "extra" that Session.SetStateSize has added
 }
 
-// AddExtra adds to the bytes that c uses outside its own fields, and calls Update. The caller must
-// subtract them again before c is removed.
+// AddExtra adds to the bytes that c uses outside its own fields, and calls Update.
 func (mg *memoryGuard) AddExtra(c *conn, bytes int) {
 	bytes += mg.extra[c.index]
 	if bytes == 0 {
@@ -50,6 +50,34 @@ func (mg *memoryGuard) AddExtra(c *conn, bytes int) {
 		mg.extra = with(mg.extra, c.index, bytes)
 	}
 	mg.Update(c)
+}
+
+// Resize accounts for a text that is kept for c, such as the claim info of its token, and whose size
+// changes from one number of bytes to another. A text of the usual size is not counted, because the
+// accounting itself needs memory.
+func (mg *memoryGuard) Resize(c *conn, from, to int) {
+	if change := countedSize(to) - countedSize(from); change != 0 {
+		mg.AddExtra(c, change)
+	}
+}
+
+func countedSize(bytes int) int {
+	if bytes <= smallTextSize {
+		return 0
+	}
+	return bytes
+}
+
+// SetStateSize declares how many bytes of tokens and their claims Session.State holds, so that they
+// count towards max_memory_bytes.
+func (s Session) SetStateSize(bytes int) {
+	mg, index := &s.l.memory, s.c.index
+	mg.Resize(s.c, mg.states[index], bytes)
+	if countedSize(bytes) == 0 {
+		mg.states = without(mg.states, index)
+	} else {
+		mg.states = with(mg.states, index, bytes)
+	}
 }
 
 // RequestCheck makes the next call of Enforce check the limit, which has changed.
@@ -67,6 +95,8 @@ const (
 
 	// A blocking read of up to smallWaitSize bytes does not count towards the memory limit.
 	smallWaitSize = 1 << 10
+	// Neither does a text of up to smallTextSize bytes; see memoryGuard.Resize.
+	smallTextSize = 1 << 10
 	// sizeOfSubscription is the size of one subscription and of a channel.Channel that has no other
 	// subscriber. It does not include the text of the key or pattern.
 	sizeOfSubscription = 256
@@ -134,6 +164,8 @@ func (mg *memoryGuard) Remove(c *conn) {
 	if c.aux != nil {
 		mg.Ledger.Remove(&c.aux.account)
 	}
+	mg.extra = without(mg.extra, c.index)
+	mg.states = without(mg.states, c.index)
 }
 
 // Enforce finishes a turn. It removes ended connections, closes others if the memory budget is

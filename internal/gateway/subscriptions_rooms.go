@@ -190,7 +190,7 @@ func (ss *subscriptions) observe(l *loop, c *conn, s *subscription, j *Join) {
 
 	rs := &ss.Rooms
 	if d := detailsOf(j); d != (memberDetails{}) {
-		rs.setDetails(c, s, d)
+		rs.setDetails(l, c, s, d)
 	}
 	if j.Notices {
 		s.kinds |= listens
@@ -218,7 +218,7 @@ func (rs *loopRooms) Leave(l *loop, c *conn, s *subscription) {
 	}
 	s.kinds &^= observed | listens
 	if rs.details != nil {
-		rs.setDetails(c, s, memberDetails{})
+		rs.setDetails(l, c, s, memberDetails{})
 	}
 }
 
@@ -343,7 +343,8 @@ func (rs *loopRooms) detailsOf(c *conn, s *subscription) memberDetails {
 	return rs.details[subscriptionID{c.index, s.ref}]
 }
 
-func (rs *loopRooms) setDetails(c *conn, s *subscription, d memberDetails) {
+func (rs *loopRooms) setDetails(l *loop, c *conn, s *subscription, d memberDetails) {
+	l.memory.Resize(c, len(rs.detailsOf(c, s).info), len(d.info))
 	if id := (subscriptionID{c.index, s.ref}); d == (memberDetails{}) {
 		rs.details = without(rs.details, id)
 	} else {
@@ -362,7 +363,7 @@ func (s Subscription) Info() string {
 // SetInfo replaces the Join.Info of the subscription.
 func (s Subscription) SetInfo(info string) {
 	if rs, sub := &s.l.subs.Rooms, s.findLive(); sub != nil {
-		rs.setDetails(s.c, sub, memberDetails{info, rs.detailsOf(s.c, sub).untracked})
+		rs.setDetails(s.l, s.c, sub, memberDetails{info, rs.detailsOf(s.c, sub).untracked})
 	}
 }
 

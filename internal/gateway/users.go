@@ -165,6 +165,7 @@ func (u *users) set(l *loop, c *conn, identity message.Identity) {
 			identity.User = u.enter(l, c, identity.User)
 		}
 	}
+	l.memory.Resize(c, len(entry.identity.Info), len(identity.Info))
 	entry.identity = identity
 	u.closeIfRevoked(l, c, identity)
 }

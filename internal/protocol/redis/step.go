@@ -42,6 +42,7 @@ func (p *Protocol) applyStep(s gateway.Session, c *client, sc *scratch, do *gate
 	case command.Reset:
 		s.UnsubscribeAll()
 		s.SetIdentity(message.Identity{})
+		s.SetStateSize(c.TokenBytes())
 		c.Subscriptions = command.Subscriptions{}
 		c.updateEncoding(s)
 	case command.Wait:
@@ -104,6 +105,7 @@ func (p *Protocol) scheduleAsk(s gateway.Session, c *client, step *command.Step,
 // token. It also gives the connection the user that the tokens name.
 func (p *Protocol) renewCredentials(s gateway.Session, c *client) {
 	s.SetIdentity(c.Identity())
+	s.SetStateSize(c.TokenBytes())
 	if !c.UsesTokens() {
 		return
 	}
