@@ -116,7 +116,7 @@ func plainPushes() []string {
 		post("/v1/push/a%2Fb", "hello", "User-Agent: curl/8", "Accept: */*"),
 		post("/v1/push/away", "x", "Connection: keep-alive"),
 		post("/v1/push/late", "x"),
-		post("/v1/push", `{"messages":[{"keys":["k","a","away","away"],"payload":4},{"key":"k","base64":"NQ==","expire":0}]}`),
+		post("/v1/push", `{"messages":[{"keys":["k","a","away"],"payload":4},{"key":"away","payload":4},{"key":"k","base64":"NQ==","expire":0}]}`),
 		post("/1/admin/push/private?key=k&expire=60", "6"),
 		post("/1/admin/push/private?key=late&expire=60", "6"),
 		post("/admin/push?expire=0&key=k", "7"),

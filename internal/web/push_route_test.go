@@ -159,7 +159,7 @@ func plainPushes() map[string]string {
 		"too large for keys":   postRequest("/v1/push/k", strings.Repeat("x", 101)),
 		"a batch":              postRequest("/v1/push", `{"messages":[{"keys":["a","b"],"base64":"AP8=","expire":0},{"key":"a","payload":{"x":[1]}},{"key":"a","text":"hi"}]}`),
 		"a batch with failures": postRequest("/v1/push",
-			`{"messages":[{"keys":["a","away","away","\u0001","<\"é\u2028>"],"payload":1},{"key":"late","payload":"x"},{"key":"broken","payload":1}]}`),
+			`{"messages":[{"keys":["a","away","\u0001","<\"é\u2028>"],"payload":1},{"keys":["away","late"],"payload":"x"},{"key":"broken","payload":1}]}`),
 		"legacy":                                   postRequest("/1/admin/push/private?key=k&expire=60", ` {"a": 1}`),
 		"legacy, old path":                         postRequest("/admin/push?expire=0&key=k", "1"),
 		"legacy, escaped":                          postRequest("/1/admin/push/private?key=a%20b+c%26&expire=1", "1"),

@@ -154,7 +154,8 @@ func TestV1PushMany(t *testing.T) {
 	large := strings.Repeat("x", 101)
 	got := testkit.ParseJSON[struct{ Results []pushResult }](t, testkit.DoHTTP(t, "POST", n.AdminURL("/v1/push"), `{"messages":[
 		{"key":"a","payload":{"n":1},"expire":60},
-		{"keys":["a","b","b"],"base64":"aGVsbG8="},
+		{"keys":["a","b"],"base64":"aGVsbG8="},
+		{"key":"b","base64":"aGVsbG8="},
 		{"key":"a","payload":"`+large+`"},
 		{"key":"a","payload":2},
 		{"key":"b","payload":3,"expire":0},
