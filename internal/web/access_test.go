@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"encoding/base64"
 	"net/http"
 	"strings"
 	"testing"
@@ -33,6 +34,13 @@ func TestAccess(t *testing.T) {
 		{"loopback, own page with a rewritten Host", true, v1, []string{"Origin: https://tools.example", "Sec-Fetch-Site: same-origin"}, ""},
 		{"loopback, other page with a rewritten Host", true, v1, []string{"Origin: https://wiki.example", "Sec-Fetch-Site: same-site"}, "origin"},
 		{"not loopback, other scheme", false, v1, []string{"Authorization: Basic s3cret"}, "api_key_missing"},
+		{"not loopback, key as a password", false, v1, []string{basicAuth("shop:s3cret")}, ""},
+		{"not loopback, key as a password without a name", false, legacy, []string{basicAuth(":s3cret")}, ""},
+		{"not loopback, wrong password", false, v1, []string{basicAuth("shop:x")}, "api_key_missing"},
+		{"not loopback, key beside the password of a proxy", false, v1, []string{basicAuth("ada:x"), "X-API-Key: s3cret"}, ""},
+		{"not loopback, password that a browser adds to a form", false, v1, []string{basicAuth("shop:s3cret"), "Origin: https://evil.example"}, "api_key_missing"},
+		{"not loopback, password that a browser adds to a picture", false, v1, []string{basicAuth("shop:s3cret"), "Sec-Fetch-Site: cross-site"}, "api_key_missing"},
+		{"trusted network, password of a proxy", false, legacy, []string{"From: 10.1.2.3:4", basicAuth("ada:x")}, ""},
 		{"not loopback, empty key", false, v1, []string{"Authorization: Bearer "}, "api_key_missing"},
 		{"not loopback, legacy path without key", false, legacy, nil, "api_key_missing"},
 		{"not loopback, legacy path with key", false, legacy, []string{"X-API-Key: s3cret"}, ""},
@@ -191,4 +199,8 @@ func TestAccessToOps(t *testing.T) {
 			wantAccess(t, w.Code, w.Body.String(), w.Header(), "GET "+path+" "+tt.header, tt.code)
 		}
 	}
+}
+
+func basicAuth(credentials string) string {
+	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(credentials))
 }
