@@ -131,7 +131,7 @@ func (h *HTTP) question(r *http.Request, token string) authority.Question {
 func (g *Guard) identifyClient(ctx context.Context, r *grant.Request, q authority.Question) (err error) {
 	if q.Token == "" && g.connectHookDecides(r.Key, q.From) {
 		connection, err := g.askConnect(ctx, q.From, r.Key)
-		g.useConnection(r, connection)
+		g.useConnection(r, connection, g.JWT.ConnectionCredential(connection))
 		return err
 	}
 
@@ -164,7 +164,7 @@ func (h *HTTP) User(r *http.Request) (credential message.Credential, err error) 
 	isLeftToHook := q.Token == "" || ignoresTokens
 	switch {
 	case h.Guard.IsConnectionToken(q.Token):
-		credential, err = h.Guard.identify(ctx, &sentToken{text: q.Token})
+		credential, err = h.Guard.identify(ctx, &sentToken{Sent: auth.Sent{Text: q.Token}})
 	case isLeftToHook && h.Guard.Hooks.Has(hooks.Connect):
 		q.From.Headers = h.Guard.Hooks.Forwarded(r)
 		var connection *auth.Connection

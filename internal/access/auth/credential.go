@@ -9,25 +9,54 @@ import (
 	"gopush/internal/message"
 )
 
+// Sent is a token that a client has sent in one request. However many keys the request has, the
+// token is parsed and verified only once. It is not safe for concurrent use.
+type Sent struct {
+	Text string
+
+	isScanned, isJWT bool // the result of LooksLikeJWT
+
+	isVerified   bool // the following fields have the result of JWT.Subscription
+	subscription Subscription
+	err          error
+}
+
+func (s *Sent) looksLikeJWT() bool {
+	if !s.isScanned {
+		s.isScanned, s.isJWT = true, LooksLikeJWT(s.Text)
+	}
+	return s.isJWT
+}
+
 // Admit checks that token is a valid subscription token for key. It returns the same errors as
 // Connection. It does not check the token's user; the protocol may do that.
 func (j *JWT) Admit(ctx context.Context, key, token string) (message.Credential, error) {
+	return j.AdmitSent(ctx, key, &Sent{Text: token})
+}
+
+// AdmitSent is like Admit, for a token that may also be checked for other keys.
+func (j *JWT) AdmitSent(ctx context.Context, key string, token *Sent) (message.Credential, error) {
 	switch {
-	case token == "":
+	case token.Text == "":
 		return message.Credential{}, message.ErrToken
 	case !j.Enabled():
 		return message.Credential{}, withDetail(ErrNoKey, "jwt.hmac_secret, jwt.public_key and jwt.jwks_url are not set")
 	}
-	s, err := j.Subscription(ctx, token)
+
+	if !token.isVerified {
+		token.subscription, token.err = j.Subscription(ctx, token.Text)
+		token.isVerified = true
+	}
+	s := token.subscription
 	switch {
-	case err != nil:
-		return message.Credential{}, err
+	case token.err != nil:
+		return message.Credential{}, token.err
 	case s.Key != key:
 		return message.Credential{}, withDetail(ErrOtherKey, "its claim channel is %q", s.Key)
 	}
 
 	credential := j.newCredential(message.KeyJWT, s.Signer, s.Expires)
-	credential.Hash = sha256.Sum256([]byte(token))
+	credential.Hash = sha256.Sum256([]byte(token.Text))
 	if s.User != "" || s.Info != nil {
 		credential.Bearer = &message.Bearer{Identity: message.Identity{User: s.User, IssuedAt: s.IssuedAt}, KeyInfo: string(s.Info)}
 	}
@@ -102,14 +131,14 @@ func (t *Tokens) AcceptJWTs(j *JWT) { t.jwt = j }
 
 // admitJWT checks a token that looks like a JWT. If the token is not a valid JWT, admitJWT also
 // looks it up in the store, because operators can register any text as a token.
-func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.Credential, error) {
-	credential, err := t.jwt.Admit(ctx, key, token)
-	if err == nil || len(token) > MaxTokenBytes {
+func (t *Tokens) admitJWT(ctx context.Context, key string, token *Sent) (message.Credential, error) {
+	credential, err := t.jwt.AdmitSent(ctx, key, token)
+	if err == nil || len(token.Text) > MaxTokenBytes {
 		return credential, err
 	}
-	registered, other := t.admitRegistered(ctx, key, token)
+	registered, other := t.admitRegistered(ctx, key, token.Text)
 	isUnknown := errors.Is(other, message.ErrToken) && !errors.Is(other, ErrExpired) || errors.Is(other, message.ErrUnknownKey)
-	if _, isJWT := t.jwt.Peek(token); isUnknown && (isJWT || t.jwt.Enabled()) {
+	if _, isJWT := t.jwt.Peek(token.Text); isUnknown && (isJWT || t.jwt.Enabled()) {
 		// The JWT check explains the refusal better than the store does.
 		return message.Credential{}, err
 	}

@@ -221,8 +221,12 @@ func (s *Store) Refuse(r *Refusal) {
 	}
 	e.count++
 	e.spanMillis = uint32(max(now-e.at, 0))
-	e.reason, e.token = name.reason, TokenOf(r.Token)
+	e.reason, e.token = name.reason, TokenOf(r.Token[max(len(r.Token)-maxHashedBytes, 0):])
 }
+
+// maxHashedBytes limits the part of a refused token that is hashed, because one request can be
+// refused for hundreds of keys. The end of a JWT is its signature, so it identifies the token.
+const maxHashedBytes = 4 << 10
 
 // TokenOf returns the value of Record.Token for a token.
 func TokenOf(token string) uint32 {
