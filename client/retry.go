@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"gopush/internal/base/sleep"
+	"gopush/internal/message"
 )
 
 const (
@@ -18,8 +19,14 @@ const (
 	defaultTryTimeout = 10 * time.Second
 )
 
-// newIdempotencyKey returns a random, unique idempotency key.
-func newIdempotencyKey() string { return rand.Text() }
+// newIdempotencyKey returns a random idempotency key for the retries of one call. If they end soon
+// enough, its prefix lets the server forget it early.
+func (p *Publisher) newIdempotencyKey() string {
+	if p.retryFor > message.BriefIdemWindow/3 {
+		return rand.Text()
+	}
+	return message.BriefIdemPrefix + rand.Text()
+}
 
 // send calls the function "try". If isRetryable is true, it repeats the call after temporary
 // errors.

@@ -121,6 +121,18 @@ func TestStoredPushIsRetriedUntilAcknowledged(t *testing.T) {
 	}
 }
 
+func TestRandomIdempotencyKeyIsBriefUnlessRetriesTakeLong(t *testing.T) {
+	t.Parallel()
+	for retryFor, want := range map[time.Duration]bool{0: true, 5 * time.Minute: true, time.Hour: false} {
+		b := newFakeServer(t, respondInOrder(respondStored))
+		p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL, RetryFor: retryFor})
+		p.Push(t.Context(), "k", nil)
+		if got := b.requests()[0]; strings.HasPrefix(got, "gopush-auto-") != want {
+			t.Errorf("with RetryFor %v, the idempotency key is %q", retryFor, got)
+		}
+	}
+}
+
 func TestEachPushHasUniqueIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	b := newFakeServer(t, respondInOrder(respondStored))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ type StreamWriter struct {
 func newStreamWriter(ctx context.Context, p *Publisher, key string, cfg StreamConfig) *StreamWriter {
 	mediaType, _, _ := strings.Cut(strings.ToLower(cfg.ContentType), ";")
 	w := &StreamWriter{
-		p: p, key: key, contentType: cfg.ContentType, producer: newIdempotencyKey(),
+		p: p, key: key, contentType: cfg.ContentType, producer: rand.Text(),
 		isJSON: strings.TrimSpace(mediaType) == jsonType, isText: strings.HasPrefix(mediaType, "text/"),
 		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 	}

@@ -3,12 +3,19 @@ package memory
 import (
 	"time"
 
+	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
-// idemKeys contains the recent idempotency keys in two generations. The older generation is dropped
-// as a whole when its last entry has expired, so no scan is needed.
+// idemKeys contains the recent idempotency keys. The brief ones are kept apart, so that they need
+// not wait for the others to expire.
 type idemKeys struct {
+	usual, brief generations
+}
+
+// generations holds idempotency keys in two generations. The older generation is dropped as a whole
+// when its last entry has expired, so no scan is needed.
+type generations struct {
 	newer, older generation
 }
 
@@ -32,7 +39,7 @@ type original struct {
 
 // find returns the ID of the original message of idem, or 0 if there is none.
 func (k *idemKeys) find(idem idemID, now time.Time) int64 {
-	for _, g := range [...]*generation{&k.newer, &k.older} {
+	for _, g := range [...]*generation{&k.brief.newer, &k.brief.older, &k.usual.newer, &k.usual.older} {
 		if f, found := g.originals[idem]; found && f.expires.After(now) {
 			return f.id
 		}
@@ -42,6 +49,23 @@ func (k *idemKeys) find(idem idemID, now time.Time) int64 {
 
 // add records the message id as the original of idem for the duration of window.
 func (k *idemKeys) add(idem idemID, id int64, now time.Time, window time.Duration) {
+	if window <= message.BriefIdemWindow {
+		k.brief.add(idem, id, now, window)
+	} else {
+		k.usual.add(idem, id, now, window)
+	}
+}
+
+// len returns how many idempotency keys are in memory.
+func (k *idemKeys) len() int { return k.usual.len() + k.brief.len() }
+
+// sweep drops the generations that have expired.
+func (k *idemKeys) sweep(now time.Time) {
+	k.usual.rotate(now)
+	k.brief.rotate(now)
+}
+
+func (k *generations) add(idem idemID, id int64, now time.Time, window time.Duration) {
 	k.rotate(now)
 	expires := now.Add(window)
 	if k.newer.originals == nil {
@@ -53,12 +77,11 @@ func (k *idemKeys) add(idem idemID, id int64, now time.Time, window time.Duratio
 	k.newer.originals[idem] = original{id, expires}
 }
 
-// len returns how many idempotency keys are in memory.
-func (k *idemKeys) len() int { return len(k.newer.originals) + len(k.older.originals) }
+func (k *generations) len() int { return len(k.newer.originals) + len(k.older.originals) }
 
 // rotate drops the older generation if it has expired, and then replaces it with the newer one if
 // that is due.
-func (k *idemKeys) rotate(now time.Time) {
+func (k *generations) rotate(now time.Time) {
 	if !now.Before(k.older.expiresAt) {
 		k.older = generation{}
 	}

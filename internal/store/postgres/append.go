@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"gopush/internal/message"
 	"gopush/internal/store"
 	"gopush/internal/store/pg"
 )
@@ -26,43 +27,68 @@ const (
 		THEN gopush.write_items_v1($22, $23, $24, $25, $26, $1) END` + fromAppendVersions
 )
 
-// Append implements store.Store. The keys that get versions share one commit, and so do the others.
+// Append implements store.Store. The keys share one commit for each callKind.
 func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	return s.AppendWithItems(ctx, entries, nil)
 }
 
+// callKind is a set of flags. Keys whose entries differ in them need separate calls.
+type callKind uint8
+
+const (
+	withVersions callKind = 1 << iota // the call is for append_versions_v1
+	// A call takes one expiry for all its idempotency keys. With this flag, that is the end of the
+	// whole idempotency window, and otherwise of the window for brief idempotency keys.
+	withWholeWindow
+
+	callKinds
+)
+
 // AppendWithItems implements store.ItemAppender.
 func (s *Store) AppendWithItems(ctx context.Context, entries []store.Entry, items []store.Item) []error {
-	hasVersions := map[string]bool{}
+	// Only brief idempotency keys are worth a further commit.
+	var common callKind
+	if !slices.ContainsFunc(entries, func(e store.Entry) bool { return message.IsBriefIdemKey(e.IdemKey) }) {
+		common = withWholeWindow
+	}
+	kinds := map[string]callKind{}
 	for i := range entries {
-		if entries[i].Replaces {
-			hasVersions[entries[i].Key] = true
+		e := &entries[i]
+		if e.Replaces {
+			kinds[e.Key] |= withVersions
+		}
+		if common == 0 && len(e.IdemKey) > 0 && !message.IsBriefIdemKey(e.IdemKey) {
+			kinds[e.Key] |= withWholeWindow
 		}
 	}
-	var plain, versioned []int
+	var orders [callKinds][]int
 	for i := range entries {
-		if hasVersions[entries[i].Key] {
-			versioned = append(versioned, i)
-		} else {
-			plain = append(plain, i)
-		}
+		kind := common | kinds[entries[i].Key]
+		orders[kind] = append(orders[kind], i)
 	}
+
 	results := make([]error, len(entries))
-	s.append(ctx, &appendCall{entries: entries, order: plain}, items, results)
-	s.append(ctx, &appendCall{entries: entries, order: versioned, hasVersions: true}, items, results)
+	for kind := range callKinds {
+		if len(orders[kind]) == 0 {
+			continue
+		}
+		window := time.Duration(s.idempotencyWindow.Load())
+		if kind&withWholeWindow == 0 {
+			window = min(window, message.BriefIdemWindow)
+		}
+		call := &appendCall{entries: entries, order: orders[kind], hasVersions: kind&withVersions != 0}
+		s.append(ctx, call, window, items, results)
+	}
 	return results
 }
 
-// append stores the entries of call in one commit, and sets their results.
-func (s *Store) append(ctx context.Context, call *appendCall, items []store.Item, results []error) {
-	if len(call.order) == 0 {
-		return
-	}
+// append stores the entries of call in one commit, and sets their results. Their idempotency keys
+// last for the given window.
+func (s *Store) append(ctx context.Context, call *appendCall, window time.Duration, items []store.Item, results []error) {
 	now := s.now()
 	call.build(int(s.maxStored.Load()), now)
-	window := time.Duration(s.idempotencyWindow.Load()).Milliseconds()
 	var r appendReply
-	sql, sqlWithItems, args := appendSQL, appendWithItemsSQL, call.args(now, now+window)
+	sql, sqlWithItems, args := appendSQL, appendWithItemsSQL, call.args(now, now+window.Milliseconds())
 	columns := []any{&r.stored, &r.prevs, &r.lockedOutBy, &r.originals, nil}
 	if call.hasVersions {
 		sql, sqlWithItems = appendVersionsSQL, appendVersionsWithItemsSQL

@@ -21,8 +21,9 @@ const (
 // must belong to a different key.
 func (s *messageStore) appendCall(parts []part, entries []store.Entry) scriptCall {
 	names := make([]string, 0, len(kinds)*len(parts))
-	args := append(make([]string, 0, 4+(argsPerPart+argsPerEntry)*len(parts)), s.data.timeArgs()...)
-	args = append(args, formatInt(s.maxStored.Load()), formatInt(s.idemWindow.Load()))
+	args := append(make([]string, 0, 5+(argsPerPart+argsPerEntry)*len(parts)), s.data.timeArgs()...)
+	window := s.idemWindow.Load()
+	args = append(args, formatInt(s.maxStored.Load()), formatInt(window), formatInt(min(window, message.BriefIdemWindow.Milliseconds())))
 	owner, ownerText := (*store.Owner)(nil), ""
 	for _, p := range parts {
 		if o := entries[p.entries[0]].Owner; o != owner {
@@ -63,6 +64,9 @@ func formatOptions(e *store.Entry) string {
 	b := append(make([]byte, 0, 64), formatBool(len(e.IdemKey) > 0)...)
 	if e.Replaces {
 		b[0] += 2
+	}
+	if message.IsBriefIdemKey(e.IdemKey) {
+		b[0] += 4
 	}
 	b = append(strconv.AppendInt(append(b, ' '), int64(e.Trim.Keep), 10), ' ')
 	if e.Trim.MinID > 0 {

@@ -20,6 +20,7 @@ func duplicateTests() map[string]func(*testing.T, Open) {
 		"duplicate/of another key":            testDuplicateIsPerKey,
 		"duplicate/after the window":          testDuplicateAfterWindow,
 		"duplicate/window changed":            testDuplicateWindowChanged,
+		"duplicate/brief idempotency key":     testDuplicateOfBriefIdemKey,
 		"duplicate/of a removed message":      testDuplicateOfRemovedMessage,
 		"duplicate/of a key that was deleted": testDuplicateOfDeletedKey,
 		"duplicate/of a refused entry":        testDuplicateOfRefusedEntry,
@@ -151,6 +152,31 @@ func testDuplicateWindowChanged(t *testing.T, open Open) {
 	f.clock.advance(24 * time.Hour)
 	f.wantResults([]store.Entry{f.idemEntry("day", "k", 3, 2)}, "2")
 	f.wantResults([]store.Entry{f.idemEntry("two days", "k", 3, 2)}, "")
+}
+
+func testDuplicateOfBriefIdemKey(t *testing.T, open Open) {
+	const brief = message.BriefIdemPrefix + "a"
+	f := newFixture(t, open, 0)
+	// Each key gets its message n. In the key "version", that message replaces the one before.
+	entries := func(n int) []store.Entry {
+		version := f.idemEntry(brief, "version", n, n-1)
+		version.Meta, version.Replaces = &message.Meta{Name: "name"}, true
+		return []store.Entry{f.idemEntry(brief, "brief", n, n-1), version, f.idemEntry("own", "own", n, n-1)}
+	}
+	mixed := []store.Entry{f.idemEntry(brief, "mixed", 0, -1), f.idemEntry("own", "mixed", 1, 0)}
+	f.wantResults(append(entries(0), mixed...), "", "", "", "", "")
+	f.clock.advance(message.BriefIdemWindow - time.Second)
+	f.wantResults(entries(1), "0", "0", "0")
+	f.clock.advance(time.Second)
+	f.wantResults(entries(1), "", "", "0")
+	f.clock.advance(23 * time.Hour)
+	f.wantResults([]store.Entry{f.idemEntry("own", "own", 1, 0), f.idemEntry("own", "mixed", 2, 1)}, "0", "1")
+
+	// A shorter idempotency window applies to brief idempotency keys too.
+	f.s.SetIdempotencyWindow(time.Minute)
+	f.wantResults([]store.Entry{f.idemEntry(brief, "short", 0, -1)}, "")
+	f.clock.advance(time.Minute)
+	f.wantResults([]store.Entry{f.idemEntry(brief, "short", 1, 0)}, "")
 }
 
 func testDuplicateOfRemovedMessage(t *testing.T, open Open) {

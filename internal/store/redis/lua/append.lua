@@ -3,14 +3,14 @@
 -- KEYS: for each key, the six Redis keys of record.lua, and then for each of its entries the Redis
 --   key of its idempotency key, if it has one, and V of versions.lua, if it replaces a version.
 -- ARGV: now, since, the maximum number of messages per key (0: no limit), the idempotency window in
---   ms, and then for each key:
+--   ms, the same for brief idempotency keys, and then for each key:
 --   - the owner that appends ('': the owner is not checked)
 --   - the number of entries, negated if the entry before the first one was refused
 --   - for each entry: message ID, ID of the previous stored message ('': any), expiry time, gid,
 --     form, payload, stream ID, options
 -- The options are '' or "FLAGS KEEP MINID LIMIT META". FLAGS is the sum of 1 if the entry has an
--- idempotency key, and 2 for store.Entry.Replaces. KEEP is the number of messages to keep (0: all,
--- negative: none). The others may be empty.
+-- idempotency key, 2 for store.Entry.Replaces, and 4 if the idempotency key is brief. KEEP is the
+-- number of messages to keep (0: all, negative: none). The others may be empty.
 -- MINID is the lowest stream ID to keep. LIMIT replaces the maximum number of messages. META is the
 -- value of the entry's field for its metadata, followed by the name of that field.
 --
@@ -26,7 +26,7 @@
 
 local KEYS, ARGV = KEYS, ARGV
 local ENTRY = 8 -- number of arguments per entry
-local usual, window = tonumber(ARGV[3]), tonumber(ARGV[4])
+local usual = tonumber(ARGV[3])
 local most -- the maximum number of messages for the entry that was stored last
 
 -- firstMid returns the message ID that was stored with an idempotency key, or nil if the
@@ -137,8 +137,9 @@ local function append(owner, from, to, k, refused)
   for i = from, to, ENTRY do
     local flags, keep, min, limit, meta, name, versions, isStored, replaced
     if ARGV[i + 7] ~= '' then flags, keep, min, limit, meta = ARGV[i + 7]:match('^(%d) (%S+) (%S*) (%d*) (.*)$') end
-    if flags == '1' or flags == '3' then name, k = KEYS[k], k + 1 end
-    if flags == '2' or flags == '3' then versions, k = KEYS[k], k + 1 end
+    flags = flags and flags + 0 or 0
+    if flags % 2 == 1 then name, k = KEYS[k], k + 1 end
+    if flags % 4 >= 2 then versions, k = KEYS[k], k + 1 end
     local first = name and firstMid(name)
     local kind = meta and streamKind(meta) or 0
     if first then
@@ -158,6 +159,7 @@ local function append(owner, from, to, k, refused)
       end
       if keep and trim(tonumber(keep), min) then trimmed = true end
       if name then
+        local window = ARGV[flags >= 4 and 5 or 4] + 0
         call('SET', name, format('%s %d', ARGV[i], now + window), 'PX', format('%d', window + MINUTE))
       end
     else
@@ -171,7 +173,7 @@ local function append(owner, from, to, k, refused)
   return reply
 end
 
-local replies, n, k, a = {}, 0, 1, 5
+local replies, n, k, a = {}, 0, 1, 6
 while ARGV[a] do
   R, S, X, G, C, O, rec = KEYS[k], KEYS[k + 1], KEYS[k + 2], KEYS[k + 3], KEYS[k + 4], KEYS[k + 5], nil
   local count = ARGV[a + 1] + 0
@@ -181,7 +183,7 @@ while ARGV[a] do
   n, k = n + 1, k + 6
   replies[n] = reply
   for i = a + 1 + ENTRY, to, ENTRY do
-    if ARGV[i] ~= '' then k = k + math.ceil(ARGV[i]:sub(1, 1) / 2) end -- one for each flag
+    if ARGV[i] ~= '' then k = k + math.ceil(ARGV[i]:sub(1, 1) % 4 / 2) end -- one each for 1 and 2
   end
   a = to + 1
 end
