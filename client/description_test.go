@@ -78,6 +78,7 @@ func TestTypesHaveTheDescribedMembers(t *testing.T) {
 		"Receipt": &client.DeviceReceipt{}, "RemovedReceipts": &client.Removal{}, "WebPushSubscription": &client.WebPushSubscription{},
 		"Phone": &client.Phone{}, "RegisteredPhone": &client.PhoneRegistration{}, "ImportedPhones": &client.PhoneImport{},
 		"PhoneTestResult": &client.PhoneTest{}, "PhoneOptions": &client.PhoneOptions{}, "Erased": &client.Erasure{},
+		"Explanation": &client.Explanation{}, "Step": &client.Step{}, "ReceiptState": &client.ReceiptState{}, "Notification": &client.Notification{},
 	}
 	check := func(schema string, value any) {
 		members := maps.Clone(schemas[schema].Properties)

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"iter"
 	"net/http"
@@ -106,7 +108,7 @@ type Removal struct {
 }
 
 // RemoveReceipts removes the positions, the read marker and the Web Push subscriptions of user in
-// key. Call it when a user leaves a room, so that the user is no longer woken for its messages.
+// key, so that the user is no longer woken for its messages. See also RemoveFromKey.
 func (p *Publisher) RemoveReceipts(ctx context.Context, key, user string) (Removal, error) {
 	op := newOperation("forget receipts of", "DELETE /v1/keys/{key}/receipts", key)
 	return do[Removal](ctx, p, op.withQuery(url.Values{"user": {user}}))
@@ -117,4 +119,47 @@ func (p *Publisher) RemoveReceipts(ctx context.Context, key, user string) (Remov
 func (p *Publisher) ForgetReceipts(ctx context.Context, key, user string) (int, error) {
 	done, err := p.RemoveReceipts(ctx, key, user)
 	return done.Deleted, err
+}
+
+// RemoveFromKey removes user from key, as when a user leaves a room. It ends the user's
+// subscriptions to the key on all servers, and then calls RemoveReceipts. Repeat it after an error,
+// and if Removal.Missing is not empty.
+//
+// Stop signing tokens for the user and the key first. A token that the user already has stays valid
+// until it expires, or until RevokeUser.
+func (p *Publisher) RemoveFromKey(ctx context.Context, key, user string) (Removal, error) {
+	op := newOperation("unsubscribe a user", "POST /api/unsubscribe", "")
+	// The server would take an empty key for all keys, and an empty user for the anonymous clients.
+	if err := cmp.Or(message.CheckKey(key, message.MaxKeyBytes), message.CheckUser(user)); err != nil {
+		return Removal{}, op.wrap(err)
+	}
+	if _, err := do[commandResult](ctx, p, op.withBody(object{"user": user, "channel": key})); err != nil {
+		return Removal{}, err
+	}
+	return p.RemoveReceipts(ctx, key, user)
+}
+
+// commandResult is a response of Centrifugo's server API, which reports errors with the status 200.
+type commandResult struct{}
+
+// UnmarshalJSON returns an *Error if the response has one.
+func (*commandResult) UnmarshalJSON(body []byte) error {
+	var response struct {
+		Error struct {
+			Code    int
+			Message string
+		}
+	}
+	if err := json.Unmarshal(body, &response); err != nil {
+		return err
+	}
+	const internalError = 100 // It includes servers that did not answer.
+	switch e := response.Error; e.Code {
+	case 0:
+		return nil
+	case internalError:
+		return &Error{Status: http.StatusOK, Code: CodeUnknown, Message: e.Message}
+	default:
+		return &Error{Status: http.StatusOK, Code: "refused", Message: e.Message}
+	}
 }

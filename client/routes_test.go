@@ -43,6 +43,7 @@ func TestPublisherCallsEveryRouteForBackends(t *testing.T) {
 	c.tokens()
 	c.users()
 	c.receipts()
+	c.rooms()
 	c.streams()
 	c.inbox()
 	c.schedules()
@@ -158,6 +159,25 @@ func (c calls) receipts() {
 	equal(t, "RemoveWebPush", must(c.RemoveWebPush(ctx, "news", strings.Repeat("0", 48))), false)
 }
 
+func (c calls) rooms() {
+	t, ctx := c.t, c.ctx
+	id := must(c.PushJSON(ctx, "room:1", 1)).ID
+	c.join("bob")
+	must(c.MarkRead(ctx, "room:1", "bob", id))
+	why := must(c.Why(ctx, "room:1", id, "bob"))
+	equal(t, "Why", []string{why.ID, why.Receipt, why.Receipts[0].User}, []string{id, "read", "bob"})
+	_, err := c.Why(ctx, "room:1", "", "")
+	equal(t, "an empty ID is refused", err != nil, true)
+
+	for _, names := range [][2]string{{"", "bob"}, {"room:1", ""}} {
+		_, err := c.RemoveFromKey(ctx, names[0], names[1])
+		equal(t, "an empty key or user is refused", err != nil, true)
+	}
+	equal(t, "users before the removal", must(c.CountPresence(ctx, "room:1")).Users, 1)
+	equal(t, "RemoveFromKey", must(c.RemoveFromKey(ctx, "room:1", "bob")).Deleted, 1)
+	equal(t, "users after the removal", must(c.CountPresence(ctx, "room:1")).Users, 0)
+}
+
 func (c calls) streams() {
 	t, ctx := c.t, c.ctx
 	w := must(c.CreateStream(ctx, "s", client.StreamConfig{ContentType: "application/json", TTL: time.Hour, WriterTimeout: -1}))
@@ -226,6 +246,22 @@ func (c calls) phones() {
 	equal(t, "an empty ID is refused", err != nil, true)
 	equal(t, "RemovePhone", must(c.RemovePhone(ctx, "7", id)), true)
 	equal(t, "RemoveAllPhones", must(c.RemoveAllPhones(ctx, "7")), 1)
+}
+
+// The receipts must go last, because a user who is still subscribed would create new ones.
+func TestRemoveFromKeyWaitsUntilAllServersHaveUnsubscribed(t *testing.T) {
+	t.Parallel()
+	respond := func(body string) func(http.ResponseWriter) {
+		return func(w http.ResponseWriter) { io.WriteString(w, body) }
+	}
+	b := newFakeServer(t, respondInOrder(
+		respond(`{"error":{"code":100,"message":"these nodes did not answer: n2"}}`), respond(`{"result":{}}`), respond(`{"deleted":2}`),
+		respond(`{"error":{"code":102,"message":"unknown channel"}}`)))
+	p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL})
+	equal(t, "after a retry", must(p.RemoveFromKey(t.Context(), "k", "bob")).Deleted, 2)
+	_, err := p.RemoveFromKey(t.Context(), "k", "bob")
+	equal(t, "error", fmt.Sprint(err), "unsubscribe a user: refused: unknown channel")
+	equal(t, "requests", len(b.requests()), 4)
 }
 
 func TestListsFetchPagesOnDemandAndEndWithTheError(t *testing.T) {

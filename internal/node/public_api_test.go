@@ -13,7 +13,7 @@ import (
 
 // backendPaths are the paths of adminRights that the public API has too.
 const backendPaths = `
-/api /api/{method} /v1/me /v1/push /v1/push/{key} /v1/stream/{key}
+/api /api/{method} /v1/me /v1/push /v1/push/{key} /v1/stream/{key} /v1/why
 /v1/keys/{key} /v1/keys/{key}/connections /v1/keys/{key}/inbox /v1/keys/{key}/messages /v1/keys/{key}/presence
 /v1/keys/{key}/receipts /v1/keys/{key}/scheduled /v1/keys/{key}/tokens /v1/keys/{key}/webpush
 /v1/users/online /v1/users/{user} /v1/users/{user}/connections /v1/users/{user}/phones
