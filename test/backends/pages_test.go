@@ -18,6 +18,8 @@ func pageFlags(t *testing.T) []string {
 		{"prefix": "nohistory:", "subscribe": "users", "history": "nobody", "resume": "always", "max_stored": 1000},
 		{"prefix": "noresume:", "subscribe": "users", "resume": "requested", "max_stored": 1000},
 		{"prefix": "liveonly:", "subscribe": "users", "history": "nobody", "resume": "history"},
+		{"prefix": "cache:", "subscribe": "users", "recovery": "cache", "max_stored": 1000},
+		{"prefix": "cache:short:", "max_stored": 1},
 		{"prefix": "unstored:", "subscribe": "users", "expire": "0s"}]`)
 }
 

@@ -31,6 +31,9 @@ type command struct {
 	// already has after a reconnect. This addition to the protocol is outside the data of an rpc,
 	// because older nodes refuse unknown members there, and ignore them here.
 	IsBrief bool `json:"gopush_brief"`
+	// IsResume marks a history command with which the JavaScript package resumes a key to which it
+	// is subscribed already. The namespace's setting "recovery" then applies, as to a subscription.
+	IsResume bool `json:"gopush_resume"`
 }
 
 type connectRequest struct {

@@ -142,7 +142,9 @@ export class Resumer implements KeyListener {
 
   async #readPage(limit: number): Promise<History> {
     this.#heldMessages = []; // These were stored before the request, so the history has them.
-    const command = { history: { channel: this.#key, since: this.#cursor, limit } };
+    const history = { channel: this.#key, since: this.#cursor, limit };
+    // With this flag, a namespace with `recovery = "cache"` returns only the newest message.
+    const command = { history, gopush_resume: true };
     const subject = `history of ${this.#key}`;
     return (await this.#connection.list<{ history: History }>(subject, command, false)).history;
   }

@@ -98,6 +98,23 @@ for (const [name, prepare] of Object.entries(situations)) {
   });
 }
 
+for (const prefix of ["cache:", "cache:short:"]) {
+  for (const situation of ["alone", "beside a listener", "in the token"]) {
+    test(`${prefix} gives only its newest message ${situation}`, async (t) => {
+      const page = openPage(t);
+      const keys = [uniqueKey(prefix), uniqueKey(prefix)];
+      const [full, current] = keys;
+      if (situation === "in the token") page.channels.push(...keys);
+      await pushAll(full, range(150));
+      const [, { id }] = await pushAll(current, ["old", "rendered"]);
+      if (situation === "beside a listener") for (const key of keys) await join(page, key);
+
+      assert.deepEqual(await listen(page, full, "0").drain(), [149]);
+      assert.deepEqual(await listen(page, current, id).drain(), []);
+    });
+  }
+}
+
 test("a restored page begins again at its ID, even without the history", async (t) => {
   const [page, key] = [openPage(t), uniqueKey("nohistory:")];
   const after = await position(key);
