@@ -150,3 +150,6 @@ func (c *Client) CloseCause() error {
 	}
 	return c.extra.closeCause
 }
+
+// CloseAsExpired closes the connection, and tells the client to come back with a new token.
+func (c *Client) CloseAsExpired(do *gateway.Step) { c.close(ErrExpired, gateway.TokenRefused, do) }

@@ -12,6 +12,11 @@ import (
 // A server-side subscription is one that a backend has granted. The access rules do not apply to
 // it.
 
+// IsServerSide reports whether the client has a server-side subscription to key.
+func IsServerSide(s gateway.Session, key string) bool {
+	return s.Subscribes(key, gateway.Live) && originOf(s.Subscription(key).Ref()) != byClient
+}
+
 // SubscribeGranted is like Subscribe, for a subscription that a backend has granted with the given
 // options. A protocol that verifies a signature of its own calls it. The subscription uses the
 // connection's device.

@@ -70,7 +70,7 @@ var _ gateway.StreamReading = (*Protocol)(nil)
 
 // WantsControlMessages implements gateway.StreamReading.
 func (*Protocol) WantsControlMessages(s gateway.Session) bool {
-	return s.State().(*client).readsStreams
+	return s.State().(*client).has(readsStreams)
 }
 
 // parseStreamCall parses the data of a call of readMethod or stopMethod.

@@ -79,7 +79,7 @@ var _ gateway.DeletionNotifying = (*Protocol)(nil)
 // the event "message".
 func (*Protocol) AppendDeleted(s gateway.Session, dst, notice []byte) []byte {
 	c := s.State().(*client)
-	if !c.wantsDeletions {
+	if !c.has(wantsDeletions) {
 		return dst
 	}
 	return c.format.appendReply(dst, &reply{Push: &push{Message: &messagePush{notice}}})

@@ -83,7 +83,7 @@ func (p *Protocol) inbox(s gateway.Session, c *client, cmd *command, do *gateway
 	}
 	c.noteLoaded(r.Key)
 	report, maxBytes, isBrief := s.ReadReport(), s.Limits().MaxPendingBytes, cmd.IsBrief
-	r.WantsForecast = c.countsInbox
+	r.WantsForecast = c.has(countsInbox)
 	do.Job.MaxReply = maxBytes
 	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) {
 		page, err := p.cfg.Receipts.Inbox(ctx, g, holder, r.Query)
@@ -149,7 +149,7 @@ func (p *Protocol) mark(s gateway.Session, c *client, cmd *command, do *gateway.
 	if err != nil {
 		return err
 	}
-	r.Client, r.WantsForecast = s.ClientID(), c.countsInbox
+	r.Client, r.WantsForecast = s.ClientID(), c.has(countsInbox)
 	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) {
 		state, err := p.cfg.Receipts.Change(ctx, g, holder, r.Change)
 		if err != nil {
