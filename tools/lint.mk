@@ -29,6 +29,7 @@ lint-vet:
 	$(GO) vet -tags $(TAGS),proof $(PROOF)
 	$(GO) -C tools vet ./...
 	$(GO) -C test/clients/phones vet .
+	$(GO) -C examples/courier vet .
 
 # This vets the packages that differ on other systems, and thereby compiles what they import.
 lint-systems:
@@ -42,6 +43,7 @@ lint-staticcheck:
 	$(TOOL) staticcheck -tags $(TAGS),proof $(PROOF)
 	$(GO) -C tools tool staticcheck ./...
 	program=$$($(TOOL) -n staticcheck) && cd test/clients/phones && "$$program" .
+	program=$$($(TOOL) -n staticcheck) && cd examples/courier && "$$program" .
 
 # This compiles the JavaScript package, and thereby checks its types.
 lint-deps:
