@@ -130,6 +130,7 @@ export function listening({key}) {
   const socket = `${tls ? "wss" : "ws"}://${host}/connection/websocket`, token = node.needsToken;
   const note = sign => token ? tokenNote(sign, key) : "";
   const emulator = /^(127\.|localhost|\[::1\])/.test(host) ? "// The Android emulator reaches this machine at 10.0.2.2.\n" : "";
+  const serverSideNote = "A signed-in user's own key needs no subscription. Its messages arrive here.";
   const subscribe = options => `const gopush = connect({
   url: ${string(`${tls ? "https" : "http"}://${host}`)},${token ? `\n  keyToken: async () => "TOKEN",` : ""}${options}
 });
@@ -148,23 +149,54 @@ import WebSocket from "ws";
 
 ${subscribe("\n  centrifuge: { websocket: WebSocket },")}`,
     Flutter: `// flutter pub add centrifuge
-${emulator}${note("//")}final client = createClient(${template(socket)}, ClientConfig());
-final messages = client.newSubscription(${template(key)}${token ? `, SubscriptionConfig(token: "TOKEN")` : ""});
-messages.publication.listen((event) => print(utf8.decode(event.data)));
-await messages.subscribe();
-await client.connect();`,
-    Swift: `// The package SwiftCentrifuge. onPublication gets event.data.
-${note("//")}let client = CentrifugeClient(endpoint: ${string(socket)}, config: CentrifugeClientConfig(), delegate: self)
-let messages = try client.newSubscription(channel: ${string(key)}, delegate: self${token ? `, config: CentrifugeSubscriptionConfig(token: "TOKEN")` : ""})
-messages.subscribe()
-client.connect()`,
+${emulator}${note("//")}import "dart:convert";
+import "package:centrifuge/centrifuge.dart" as cf;
+
+Future<void> listen() async {
+  final client = cf.createClient(${template(socket)}, cf.ClientConfig());
+  // ${serverSideNote}
+  client.publication.listen((event) => print(utf8.decode(event.data)));
+  final messages = client.newSubscription(${template(key)}${token ? `, cf.SubscriptionConfig(token: "TOKEN")` : ""});
+  messages.publication.listen((event) => print(utf8.decode(event.data)));
+  await messages.subscribe();
+  await client.connect();
+}`,
+    Swift: `// Keep the Listener in a property, because the SDK holds it only weakly.
+${note("//")}import SwiftCentrifuge
+
+final class Listener: CentrifugeClientDelegate, CentrifugeSubscriptionDelegate {
+    private var client: CentrifugeClient!
+
+    func listen() throws {
+        client = CentrifugeClient(endpoint: ${string(socket)}, config: CentrifugeClientConfig(), delegate: self)
+        let messages = try client.newSubscription(channel: ${string(key)}, delegate: self${token ? `, config: CentrifugeSubscriptionConfig(token: "TOKEN")` : ""})
+        messages.subscribe()
+        client.connect()
+    }
+
+    func onPublication(_ sub: CentrifugeSubscription, _ event: CentrifugePublicationEvent) {
+        print(String(decoding: event.data, as: UTF8.self))
+    }
+
+    // ${serverSideNote}
+    func onPublication(_ client: CentrifugeClient, _ event: CentrifugeServerPublicationEvent) {
+        print(String(decoding: event.data, as: UTF8.self))
+    }
+}`,
     Kotlin: `// io.github.centrifugal:centrifuge-java
-${emulator}${note("//")}val client = Client(${template(socket)}, Options(), object : EventListener() {})
-val messages = client.newSubscription(${template(key)}, ${token ? `SubscriptionOptions().apply { token = "TOKEN" }, ` : ""}object : SubscriptionEventListener() {
-    override fun onPublication(sub: Subscription, event: PublicationEvent) = println(String(event.data))
-})
-messages.subscribe()
-client.connect()`,
+${emulator}${note("//")}import io.github.centrifugal.centrifuge.*
+
+fun listen() {
+    val client = Client(${template(socket)}, Options(), object : EventListener() {
+        // ${serverSideNote}
+        override fun onPublication(client: Client, event: ServerPublicationEvent) = println(String(event.data))
+    })
+    val messages = client.newSubscription(${template(key)}, ${token ? `SubscriptionOptions().apply { token = "TOKEN" }, ` : ""}object : SubscriptionEventListener() {
+        override fun onPublication(sub: Subscription, event: PublicationEvent) = println(String(event.data))
+    })
+    messages.subscribe()
+    client.connect()
+}`,
     Go: `package main
 
 import (
