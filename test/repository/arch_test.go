@@ -57,7 +57,7 @@ var mayImport = map[string]string{
 
 	// These packages open what the settings name, and may import more than the rest of their group.
 	"config/jwtkeys": "access/auth",
-	"config/stores":  "store",
+	"config/stores":  "access/fingerprints access/readers store",
 
 	"gopushtest": "client config node",
 

@@ -66,6 +66,7 @@ func unsafeComparison(n ast.Node) string {
 // notCredentials lists the errors and constants whose names only look like those of credentials.
 var notCredentials = []string{
 	"message.ErrToken", "namespace.Token", "auth.NeedsToken", "message.ConnectionToken", "ConnectionToken", "RegisteredToken",
+	"errNoAPIKey", "kong.FlagValueToken",
 }
 
 func isCredential(e ast.Expr) bool {

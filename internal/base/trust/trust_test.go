@@ -78,7 +78,7 @@ func TestPagesAllowOnlyPermittedOrigins(t *testing.T) {
 		{"a development server by IPv6 address", trust.OriginPolicy{BlockRemoteSites: true}, local, "https://[::1]:8443", true},
 		{"a development server at 0.0.0.0", trust.OriginPolicy{BlockRemoteSites: true}, local, "http://0.0.0.0:8000", true},
 		{"a subdomain of localhost", trust.OriginPolicy{BlockRemoteSites: true}, local, "http://shop.localhost:3000", true},
-		{"a file, or a console", trust.OriginPolicy{BlockRemoteSites: true}, local, "null", true},
+		{"a file, or any site's sandboxed frame", trust.OriginPolicy{BlockRemoteSites: true}, local, "null", false},
 		{"a file in an older browser", trust.OriginPolicy{BlockRemoteSites: true}, local, "file://", true},
 		{"an app that shows its own pages", trust.OriginPolicy{BlockRemoteSites: true}, local, "capacitor://localhost", true},
 		{"an allowed web site", trust.OriginPolicy{Allowed: []string{site}, BlockRemoteSites: true}, local, site, true},
