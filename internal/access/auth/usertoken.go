@@ -22,6 +22,8 @@ import (
 const (
 	userTokenPrefix    = "gpu~"
 	userTokenSeparator = "~"
+	// maxUserTokenBytes is above the length of every token that RegisterForUser generates.
+	maxUserTokenBytes = 2 * message.MaxUserBytes
 )
 
 // RegisterForUser is like Register, but always generates the token. Connections that use the token
@@ -48,7 +50,7 @@ func UserOfToken(token string) string { return message.Credential{Bearer: bearer
 // bearerOf returns the user that a registered token names, or nil if it names none.
 func bearerOf(token string) *message.Bearer {
 	rest, isMarked := strings.CutPrefix(token, userTokenPrefix)
-	if !isMarked || strings.Count(rest, userTokenSeparator) != 2 {
+	if !isMarked || len(token) > maxUserTokenBytes || strings.Count(rest, userTokenSeparator) != 2 {
 		return nil
 	}
 	parts := strings.Split(rest, userTokenSeparator)
@@ -63,6 +65,9 @@ func bearerOf(token string) *message.Bearer {
 // admitRegistered checks a registered token, and adds the user that it names to the result.
 func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.Credential, error) {
 	bearer := bearerOf(token)
+	if bearer == nil && len(token) > MaxTokenBytes {
+		return message.Credential{}, t.notFoundError(ctx, key) // Such a token is not worth hashing.
+	}
 	if bearer != nil && t.jwt.isAppUser(bearer.User) {
 		return message.Credential{}, ErrAppUser
 	}
