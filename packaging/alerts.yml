@@ -115,6 +115,16 @@ groups:
             memory, or lower max_pending_bytes.
           manual: docs/operate/capacity.md#slow-clients
 
+      - alert: GopushLivePagesDelayed
+        expr: gopush_live_pages_delayed == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Live pages of {{ $labels.instance }} show changes late'
+          description: >-
+            If your backend can render more pages, raise live_refresh_rate and reload. Otherwise signal fewer pages, for example with a key for each user or record.
+          manual: docs/features/live.md#crowds
+
       - alert: GopushLimitNear
         expr: gopush_limit_near == 1
         for: 10m

@@ -225,6 +225,8 @@ type Config struct {
 	CentrifugePingInterval        Duration        `group:"limits" default:"25s" min:"25s" max:"1h" help:"Time between the pings that keep the WebSocket of a Centrifuge client alive. A longer time saves battery, but a lost connection is noticed later, and proxies must allow that much silence."`
 	StoreTimeout                  Duration        `group:"limits" default:"2s" min:"1ms" max:"1h" help:"How long the node waits for the store to make a message durable. After this time, the push fails."`
 
+	LiveRefreshRate int `group:"limits" default:"25" min:"1" max:"1000000" reload:"yes" help:"Number of refreshes per second that signalled live pages may cause at your backend, from all nodes together. Further pages wait for their turn. Set it to about half of what your backend can render."`
+
 	// Limits for messages that clients publish. They do not apply to backends.
 	ClientPublishRate  int   `group:"limits" default:"10" min:"0" max:"1000000" reload:"yes" help:"Maximum number of messages per second that one user may publish through this node. Anonymous clients are counted by address. A burst may use 10 seconds' worth of this rate. 0 means no limit."`
 	ClientPublishBytes Bytes `group:"limits" default:"64KiB" min:"0" max:"1GiB" reload:"yes" help:"Maximum number of bytes per second that one user may publish through this node. Anonymous clients are counted by address. Each message counts as its payload, its key and 256 more bytes. A burst may use 10 seconds' worth of this rate, plus one message of max_message_bytes. 0 means no limit."`

@@ -26,6 +26,7 @@ import (
 	"gopush/internal/feature/schedule"
 	"gopush/internal/gateway"
 	"gopush/internal/protocol/pusher"
+	"gopush/internal/protocol/sse"
 	"gopush/internal/web"
 )
 
@@ -53,12 +54,13 @@ type monitor struct {
 	quota    *quota.Limiter
 	hooks    *hooks.Client
 	pusher   *pusher.Webhooks
+	crowd    *sse.Crowd
 
 	checkLimits func() error
 	droppedLog  *atomic.Int64 // counts the lines that the log has lost
 }
 
-func (n *features) newMonitor(webhooks *pusher.Webhooks, erasure *erasure.Service) *monitor {
+func (n *features) newMonitor(webhooks *pusher.Webhooks, erasure *erasure.Service, crowd *sse.Crowd) *monitor {
 	return &monitor{
 		started:     n.started,
 		settings:    n.settings,
@@ -81,6 +83,7 @@ func (n *features) newMonitor(webhooks *pusher.Webhooks, erasure *erasure.Servic
 		quota:       n.quota,
 		hooks:       n.access.hooks,
 		pusher:      webhooks,
+		crowd:       crowd,
 		checkLimits: n.checkLimits,
 		droppedLog:  cmp.Or(n.program.DroppedLogLines, new(atomic.Int64)),
 	}
@@ -196,6 +199,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_schedule_overdue", m.schedule.Err)
 	metrics.AddFailure("gopush_schedule_dropped", m.schedule.DropErr)
 	metrics.AddFailure("gopush_jobs_overdue", m.checkJobs)
+	metrics.AddFailure("gopush_live_pages_delayed", m.crowd.Err)
 	metrics.AddFailure("gopush_outbox_delayed", m.outbox.Err)
 	metrics.AddFailure("gopush_client_share_used_up", func() error { return m.quota.Report().ExplainShares(health.FormatBytes) })
 	metrics.AddFailure("gopush_client_space_used_up", func() error { return m.quota.Report().ExplainRefusal(health.FormatBytes) })

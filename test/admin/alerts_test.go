@@ -40,6 +40,7 @@ func alertCases() []alertCase {
 		// Free space is already low and keeps shrinking. Only GopushDiskNearlyFull may fire.
 		{"GopushDiskNearlyFull", "4m", "2h", seriesHistory{"gopush_store_free_bytes": "500-1x400", "gopush_store_min_free_bytes": "256x400"}},
 		{"GopushDiskFullInADay", "1h", "1h2m", seriesHistory{"gopush_store_free_bytes": "100000-100x400", "gopush_store_min_free_bytes": "256x400"}},
+		{"GopushLivePagesDelayed", "20m", "21m", seriesHistory{"gopush_live_pages_delayed": "0x10 1x20"}},
 		{"GopushLimitNear", "20m", "21m", seriesHistory{"gopush_limit_near": "0x10 1x20"}},
 		{"GopushLimitReached", "20m", "21m", seriesHistory{"gopush_limit_reached": "0x10 1x20"}},
 		{"GopushTooManyConnections", "20m", "21m", seriesHistory{"gopush_connections": "80x10 81x20", "gopush_connections_max": "100x30"}},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -127,8 +128,8 @@ func TestPagesOfManySmallKeysTakeTurns(t *testing.T) {
 		t.Error("no metric counts the delayed signals")
 	}
 	answer := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/why?key="+last.Key+"&id="+last.ID), "").Body
-	if !strings.Contains(answer, "took turns") {
-		t.Errorf("gopush why does not mention the turns: %s", answer)
+	if !strings.Contains(answer, "took turns") || !strings.Contains(answer, "live_refresh_rate") {
+		t.Errorf("gopush why does not mention the turns and their setting: %s", answer)
 	}
 }
 
@@ -195,4 +196,26 @@ func TestRefusalOfPresenceNamesPresence(t *testing.T) {
 			t.Errorf("a page that asks for the members of %s gets %d %s", key, got.Status, got.Body)
 		}
 	}
+}
+
+func TestRefreshRateIsReloaded(t *testing.T) {
+	t.Parallel()
+	config := filepath.Join(t.TempDir(), "gopush.toml")
+	testkit.WriteFile(t, config, []byte("live_refresh_rate = 10\n"))
+	n := startPageNode(t, "--config", config)
+	var page *livePage
+	for range 20 {
+		page = openPage(t, n, "a", "")
+	}
+	n.Push("a", "{}", "")
+	if got := page.next().Spread; got != 2.56 {
+		t.Errorf("at 10 refreshes a second, 20 pages spread over %v s, want 2.56", got)
+	}
+
+	testkit.WriteFile(t, config, []byte("live_refresh_rate = 1000\n"))
+	n.Reload("reloaded")
+	testkit.Eventually(t, "the pages need not wait", func() bool {
+		n.Push("a", "{}", "")
+		return page.next().Spread == 0
+	})
 }

@@ -107,6 +107,10 @@ func resourceRules() []rule {
 			"limit_near", 0, atLevel(Warning, detectFailure("gopush_limit_near", "A limit of {node} is nearly reached")),
 			"Do what the cause says before the limit is reached.",
 		}, {
+			"live_pages_delayed", 0,
+			atLevel(Warning, detectFailure("gopush_live_pages_delayed", "Live pages of {node} show changes late, because they keep waiting for their turn to refresh")),
+			"If your backend can render more pages, raise live_refresh_rate and reload. Otherwise signal fewer pages, for example with a key for each user or record.",
+		}, {
 			"slow_clients", 0, atLevel(Warning, detectSlowClients),
 			"The log names some of their keys. Push less to those keys, or raise the limit that the status names.",
 		}, {

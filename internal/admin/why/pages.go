@@ -87,7 +87,7 @@ func (f *Facts) explainSignal(m *target, found *deliveries) Answer {
 	}
 	if spread := f.spreadOf(m); spread > 0 {
 		seconds := int((spread + time.Second - 1) / time.Second)
-		a.Text += fmt.Sprintf(" So many pages had to refresh that they took turns, for up to %d seconds, to protect your backend.", seconds)
+		a.Text += fmt.Sprintf(" So many pages had to refresh that they took turns, for up to %d seconds, to protect your backend. If it can render more pages, raise the setting live_refresh_rate.", seconds)
 	}
 	if f.IsReplaced {
 		a.Text += " A newer signal has replaced this one, and counts too."

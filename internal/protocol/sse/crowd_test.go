@@ -2,6 +2,7 @@ package sse
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -9,7 +10,15 @@ import (
 
 func epoch() time.Time { return time.Unix(1e9, 0) }
 
-func newCrowd(nodes int) *Crowd { return NewCrowd(func() int { return nodes }) }
+// defaultRate is the default of the setting live_refresh_rate, with which a page takes timePerPage.
+const (
+	defaultRate = 25
+	timePerPage = time.Second / defaultRate
+)
+
+func newCrowd(nodes int) *Crowd {
+	return NewCrowd(func() int { return nodes }, func() int { return defaultRate })
+}
 
 func joinPages(c *Crowd, count int, keys ...string) (pages []*page) {
 	for range count {
@@ -27,6 +36,63 @@ func TestSpreadIsCoarse(t *testing.T) {
 		joinPages(c, tt.pages, "a")
 		if got, want := c.addSignal("a", 1, epoch()), (turn{spread: time.Duration(tt.wantPages) * timePerPage}); got != want {
 			t.Errorf("%d pages on each of %d nodes get %+v, want %+v", tt.pages, tt.nodes, got, want)
+		}
+	}
+}
+
+func TestSpreadFollowsTheRate(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ rate, pages, wantUnits int }{
+		{1, 16, 0}, {1, 17, 512}, {1, 1000, 15_000}, {10, 100, 256}, {1000, 640, 0}, {1000, 641, 32}, {1000, 20_000, 512},
+	} {
+		c := NewCrowd(func() int { return 1 }, func() int { return tt.rate })
+		joinPages(c, tt.pages, "a")
+		if got, want := c.addSignal("a", 1, epoch()).spread, time.Duration(tt.wantUnits)*spreadUnit; got != want {
+			t.Errorf("at %d pages a second, %d pages get the spread %v, want %v", tt.rate, tt.pages, got, want)
+		}
+	}
+}
+
+func TestPagesThatKeepWaitingAreAProblemUntilTheRateIsRaised(t *testing.T) {
+	t.Parallel()
+	rate, now, id := defaultRate, epoch(), int64(0)
+	c := NewCrowd(func() int { return 1 }, func() int { return rate })
+	for i := range 2000 {
+		joinPages(c, 1, fmt.Sprint(i))
+	}
+	// signal changes the pages' own keys at an even pace, and returns the last spread.
+	signal := func(perSecond, seconds int) (spread time.Duration) {
+		for range perSecond * seconds {
+			now, id = now.Add(time.Second/time.Duration(perSecond)), id+1
+			spread = c.addSignal(fmt.Sprint(id%2000), id, now).spread
+		}
+		return spread
+	}
+
+	if spread := signal(25, 90); spread != 0 || c.errAt(now) != nil {
+		t.Errorf("at the allowed rate, the spread is %v, and the problem %v", spread, c.errAt(now))
+	}
+	if spread := signal(50, 55); spread == 0 || c.errAt(now) != nil {
+		t.Errorf("after 55 s at twice the rate, the spread is %v, and the problem %v", spread, c.errAt(now))
+	}
+	signal(50, 10)
+	if err := c.errAt(now); err == nil || !strings.Contains(err.Error(), "live_refresh_rate") {
+		t.Errorf("after 65 s at twice the rate, the problem is %v", err)
+	}
+	rate = 200
+	if spread := signal(50, 120); spread != 0 || c.errAt(now) != nil {
+		t.Errorf("with a higher rate, the spread is %v, and the problem %v", spread, c.errAt(now))
+	}
+}
+
+func TestCrowdsWithBreaksAreNoProblem(t *testing.T) {
+	t.Parallel()
+	c := newCrowd(1)
+	joinPages(c, 100, "a") // They need 4 seconds.
+	for i := range 50 {
+		now := epoch().Add(time.Duration(i) * 5 * time.Second)
+		if c.addSignal("a", int64(i+1), now); c.errAt(now) != nil {
+			t.Fatalf("signal %d causes the problem %v", i, c.errAt(now))
 		}
 	}
 }

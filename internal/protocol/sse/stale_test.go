@@ -7,7 +7,7 @@ import (
 
 func TestStalePagesTakeTurns(t *testing.T) {
 	t.Parallel()
-	c, now := NewCrowd(func() int { return 1 }), time.Now()
+	c, now := newCrowd(1), time.Now()
 	var pages []*page
 	for i := range 100 {
 		pages = append(pages, c.join([]string{"other", "app"}, 0))
@@ -40,7 +40,7 @@ func TestStalePagesTakeTurns(t *testing.T) {
 
 func TestPageBetweenTwoPollsStaysStale(t *testing.T) {
 	t.Parallel()
-	c, now, keys := NewCrowd(func() int { return 1 }), time.Now(), []string{"app"}
+	c, now, keys := newCrowd(1), time.Now(), []string{"app"}
 	p := c.join(keys, 0)
 	if c.attach(p, 1, now) {
 		t.Error("a new page is stale")
