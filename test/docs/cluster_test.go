@@ -47,7 +47,7 @@ func TestDocsClusterCommand(t *testing.T) {
 	}
 
 	// With the default listeners, other machines could not reach the node.
-	if printed := m.run("gopush serve --cluster.registry store " + redisFlags + " 2>&1 || true"); !strings.Contains(printed, "set admin = :6970 and api_keys") {
+	if printed := m.run("gopush serve --auth token --cluster.registry store " + redisFlags + " 2>&1 || true"); !strings.Contains(printed, "set admin = :6970 and api_keys") {
 		t.Errorf("a node that listens only on loopback printed\n%s", printed)
 	}
 }

@@ -19,7 +19,7 @@ import (
 func TestDocsApacheKeepsTheSiteResponsive(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	n, addr := testkit.StartNode(t), testenv.FreeAddress(t)
+	n, addr := testkit.StartNode(t, "--public-without-auth"), testenv.FreeAddress(t)
 	cert, key, _ := testkit.SelfSigned(t, t.TempDir())
 	site := fmt.Sprintf(`<VirtualHost *:443>
 		ServerName example.com
