@@ -32,16 +32,16 @@ func (s *Store) AddRead(c *Connection, key string, first, last int64) {
 	})
 }
 
-// FindReads returns the newest reads of the history of key, oldest first and up to the given limit.
-// It fails if ctx ends or the store is closed.
-func (s *Store) FindReads(ctx context.Context, key string, limit int) (found []Read, err error) {
-	name := nameOfReads(key)
-	all, _, err := s.readEntries(ctx, []uint64{name})
+// FindReads returns the newest reads of the history of q.Key, oldest first. It fails if ctx ends
+// or the store is closed.
+func (s *Store) FindReads(ctx context.Context, q Query) (found []Read, err error) {
+	name := nameOfReads(q.Key)
+	all, _, err := s.readEntries(ctx, &q, []uint64{name})
 	if err != nil {
 		return nil, err
 	}
 	entries := all[name]
-	for i := max(0, len(entries)-limit); i < len(entries); i++ {
+	for i := max(0, len(entries)-q.Limit); i < len(entries); i++ {
 		e := &entries[i]
 		found = append(found, Read{
 			Time: time.UnixMilli(e.at).UTC(), Connection: e.connection, Address: e.address, Protocol: valueAt(protocols, e.protocol),

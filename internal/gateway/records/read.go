@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math"
 	"slices"
 	"time"
 )
@@ -18,14 +19,31 @@ const (
 	maxReadAttempts = 5
 )
 
-// Find returns up to limit records of the connections that subscribed to key, newest first. The
-// returned time says how far back the records reach: connections that ended earlier are not
-// included. The function isOpen must report whether a connection is still open; the caller
-// completes the records of open connections with Record.Continue. Find fails if ctx ends or the
-// store is closed.
-func (s *Store) Find(ctx context.Context, key string, limit int, isOpen func(connection uint64) bool) (found []Record, since time.Time, err error) {
-	name := nameOf(key)
-	all, since, err := s.readEntries(ctx, []uint64{nameNode, nameOtherKeys, min(name, nameUnknownKey), max(name, nameUnknownKey)})
+// A Query selects the newest records of a key.
+type Query struct {
+	Key string
+	// User leaves out the subscriptions and reads of other users, unless it is empty. It has the form
+	// of UserOf. Refused attempts are never left out.
+	User  string
+	Limit int
+}
+
+// excludes reports whether e is known to describe a subscription or a read of another user.
+func (q *Query) excludes(e *entry) bool {
+	return q.User != "" && e.kind != kindRefusal && e.user != "" && e.user != q.User
+}
+
+// Find returns records of the connections that subscribed to q.Key, newest first. The returned time
+// says how far back the records reach: connections that ended earlier are not included. The
+// function isOpen must report whether a connection is still open and belongs to q.User, if that is
+// set. The caller completes the records of open connections with Record.Continue. Find fails if ctx
+// ends or the store is closed.
+func (s *Store) Find(ctx context.Context, q Query, isOpen func(connection uint64) bool) (found []Record, since time.Time, err error) {
+	name, limit := nameOf(q.Key), q.Limit
+	if q.User != "" {
+		limit = math.MaxInt // Some records get their user only when they are completed.
+	}
+	all, since, err := s.readEntries(ctx, &q, []uint64{nameNode, nameOtherKeys, min(name, nameUnknownKey), max(name, nameUnknownKey)})
 	if err != nil {
 		return nil, since, err
 	}
@@ -45,9 +63,20 @@ func (s *Store) Find(ctx context.Context, key string, limit int, isOpen func(con
 			}
 		}
 	}
-	if err := s.complete(ctx, known, name, isOpen); err != nil {
+	completeSince, err := s.complete(ctx, known, name, isOpen)
+	if err != nil {
 		return nil, since, err
 	}
+	if q.User != "" {
+		known = slices.DeleteFunc(known, func(r *partialRecord) bool {
+			return r.User != q.User && r.Refused == 0 && !isOpen(r.Connection)
+		})
+		known = known[:min(len(known), q.Limit)]
+		if completeSince.After(since) {
+			since = completeSince // The users of earlier records may be unknown.
+		}
+	}
+
 	for _, r := range known {
 		if !r.Ended.IsZero() {
 			r.KilledBefore, r.AliveAt = time.Time{}, time.Time{}
@@ -62,9 +91,9 @@ func (s *Store) Find(ctx context.Context, key string, limit int, isOpen func(con
 type entriesByName map[uint64][]entry
 
 // readEntries returns the entries that are stored under the given names (see nameOf), which must be
-// sorted. If there are very many entries, it returns only the newest. No entry after the returned
-// time is missing.
-func (s *Store) readEntries(ctx context.Context, names []uint64) (all entriesByName, since time.Time, err error) {
+// sorted, unless q excludes them. If there are very many entries, it returns only the newest. No
+// entry after the returned time is missing.
+func (s *Store) readEntries(ctx context.Context, q *Query, names []uint64) (all entriesByName, since time.Time, err error) {
 	var damaged *file
 	for range maxReadAttempts {
 		files, err := s.listFiles(ctx, damaged)
@@ -72,7 +101,7 @@ func (s *Store) readEntries(ctx context.Context, names []uint64) (all entriesByN
 			return all, since, err
 		}
 		var at int64
-		all, at, damaged, err = s.readFiles(files, names)
+		all, at, damaged, err = s.readFiles(files, q, names)
 		switch {
 		case err == nil:
 			return all, time.UnixMilli(at).UTC(), nil
@@ -100,14 +129,15 @@ func (s *Store) listFiles(ctx context.Context, damaged *file) ([]file, error) {
 // readFiles reads the files from the newest to the oldest, until it has maxEntriesRead entries. No
 // entry after the returned time, in Unix milliseconds, is missing. If a file cannot be read,
 // readFiles returns that file with the error.
-func (s *Store) readFiles(files []file, names []uint64) (all entriesByName, since int64, unreadable *file, err error) {
+func (s *Store) readFiles(files []file, q *Query, names []uint64) (all entriesByName, since int64, unreadable *file, err error) {
 	all = make(entriesByName)
 	since = s.cfg.Now().UnixMilli()
 	total := 0
 	for i := len(files) - 1; i >= 0 && total < maxEntriesRead; i-- {
 		part := make(entriesByName)
 		err := files[i].find(s.dir.fs, s.dir.dir, names, func(b []byte) {
-			if e, err := parseEntry(b); err == nil { // skip entries that only a later version can parse
+			// Skip the entries that only a later version can parse.
+			if e, err := parseEntry(b); err == nil && !q.excludes(&e) {
 				e.positions = slices.Clone(e.positions)
 				part[e.name] = append(part[e.name], e)
 			}
@@ -220,8 +250,8 @@ func removeKnown(others, known []*partialRecord) []*partialRecord {
 
 // complete fills in the records of connections with several keys. The address and the end of these
 // connections are in separate entries, stored under nameOfConnection. The parameter "name" is the
-// hash of the key that the records are about.
-func (s *Store) complete(ctx context.Context, all []*partialRecord, name uint64, isOpen func(uint64) bool) error {
+// hash of the key that the records are about. No entry after the returned time is missing.
+func (s *Store) complete(ctx context.Context, all []*partialRecord, name uint64, isOpen func(uint64) bool) (since time.Time, err error) {
 	var names []uint64
 	for _, r := range all {
 		if r.Ended.IsZero() && r.Refused == 0 && (!r.KilledBefore.IsZero() || !isOpen(r.Connection)) || r.hasConnectionEntry && !r.Ended.IsZero() {
@@ -229,17 +259,17 @@ func (s *Store) complete(ctx context.Context, all []*partialRecord, name uint64,
 		}
 	}
 	if len(names) == 0 {
-		return nil
+		return since, nil
 	}
 	slices.Sort(names)
-	found, _, err := s.readEntries(ctx, slices.Compact(names))
+	found, since, err := s.readEntries(ctx, &Query{}, slices.Compact(names))
 	if err != nil {
-		return err
+		return since, err
 	}
 	for _, r := range all {
 		r.complete(found[nameOfConnection(r.Connection)], name)
 	}
-	return nil
+	return since, nil
 }
 
 // complete fills in r from the entries of its connection. It ignores entries after a restart of the

@@ -101,7 +101,7 @@ func (r *testStore) query(key string) []records.Record {
 
 func (r *testStore) querySince(key string) ([]records.Record, time.Time) {
 	r.t.Helper()
-	found, since, err := r.Find(r.t.Context(), key, 100, func(uint64) bool { return false })
+	found, since, err := r.Find(r.t.Context(), records.Query{Key: key, Limit: 100}, func(uint64) bool { return false })
 	if err != nil {
 		r.t.Fatalf("Find(%q) fails: %v", key, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -66,7 +67,7 @@ func TestUsersAreRecorded(t *testing.T) {
 		if len(found) != 3 || found[0].User != want || found[1].User != want || found[2].User != want {
 			t.Errorf("the records are %+v, want three of the user %q", found, want)
 		}
-		reads, err := s.FindReads(t.Context(), "a", 10)
+		reads, err := s.FindReads(t.Context(), records.Query{Key: "a", Limit: 10})
 		wantRead := records.Read{Time: cfg.Now(), Connection: 2, Address: addrIPv6, Protocol: "centrifuge", User: want, First: 10, Last: 20}
 		if err != nil || len(reads) != 1 || reads[0] != wantRead {
 			t.Errorf("FindReads() = %+v, %v, want %+v", reads, err, wantRead)
@@ -102,5 +103,39 @@ func TestManyReadsDoNotKeepConnectionsFromBeingRecorded(t *testing.T) {
 	s.Begin(c, &records.Subscription{Key: "a"})
 	if found := s.query("a"); len(found) != 1 || s.Stats.Dropped.Load() == 0 {
 		t.Errorf("%d records were found and %d dropped, want the connection and some dropped reads", len(found), s.Stats.Dropped.Load())
+	}
+}
+
+func TestQueryForOneUserLeavesOutOtherSubscriptions(t *testing.T) {
+	t.Parallel()
+	s := startStore(t, records.Config{})
+	for i, user := range []string{"ada", "bob", "ada", "bob", "ada", "bob"} {
+		c := &records.Connection{ID: uint64(i + 1), User: user}
+		s.AddRead(c, "a", 4, 8)
+		if i < 2 {
+			s.Begin(c, &records.Subscription{Key: "a"})
+			s.End(c.ID, &records.End{Reason: "peer_closed"}, records.Position{Key: "a"})
+			continue
+		}
+		// The entry for a further key has no user. The last two connections stay open.
+		s.BeginMultiKey(c, 0)
+		s.BeginAdditional(c.ID, &records.Subscription{Key: "a"})
+		if i < 4 {
+			s.EndAll(c.ID, &records.End{Reason: "peer_closed"}, nil)
+		}
+	}
+	s.Refuse(&records.Refusal{Key: "a", User: "bob", Reason: "busy"})
+
+	q := records.Query{Key: "a", User: "ada", Limit: 4}
+	found, _, err := s.Find(t.Context(), q, func(connection uint64) bool { return connection == 5 })
+	var got []uint64
+	for _, r := range found {
+		got = append(got, r.Connection)
+	}
+	if slices.Sort(got); !slices.Equal(got, []uint64{0, 1, 3, 5}) || err != nil {
+		t.Errorf("Find() returns the connections %v and %v, want the refusal and the connections 1, 3 and 5", got, err)
+	}
+	if reads, err := s.FindReads(t.Context(), q); len(reads) != 3 || err != nil {
+		t.Errorf("FindReads() = %+v, %v, want the three reads of the user", reads, err)
 	}
 }
