@@ -11,8 +11,9 @@ import (
 // Explanation says what became of a message. The texts are for people, and may change. The manual's
 // page "Why a message did not arrive" describes the values of the other fields.
 type Explanation struct {
-	Key string `json:"key"`
-	ID  string `json:"id"`
+	Key  string    `json:"key"`
+	ID   string    `json:"id"`
+	Time time.Time `json:"time"` // of the push
 	// Outcome is "delivered", "late", "signal", "unconfirmed", "waiting", "gone", "not_stored",
 	// "never_pushed" or "unknown". A delivered message has reached the client's machine, but only
 	// Receipt shows whether the app has handled it.

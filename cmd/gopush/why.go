@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -19,7 +20,7 @@ import (
 
 type whyCmd struct {
 	Key string `arg:"" optional:"" help:"The key that the message was pushed to. Without a key, the command explains the notifications of --user."`
-	ID  string `arg:"" optional:"" name:"id" help:"The message ID from the response to the push. Without an ID, the command lists the stored messages of the key."`
+	ID  string `arg:"" optional:"" name:"id" help:"The message ID from the response to the push. Without an ID, the command lists the recent messages of the key."`
 
 	User string `placeholder:"USER" help:"Explain what happened for this user only."`
 
@@ -65,7 +66,7 @@ type whyResponse interface {
 	isDelivered() bool
 }
 
-// Run prints the outcome of one message, or of the stored messages of a key.
+// Run prints the outcome of one message, or of the recent messages of a key.
 func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
 	if c.Key == "" {
 		return c.explainUser(ctx, app, line)
@@ -148,13 +149,28 @@ func repeatsOnlyDevice(r admin.Receipt, following []admin.Receipt) bool {
 	return r.Device == "" && isDevice(0) && !isDevice(1) && following[0].State == r.State
 }
 
+// all returns the stored messages and those that are gone, newest first.
+func (o *outcomes) all() []admin.Outcome {
+	all := slices.Concat(o.Messages, o.Gone)
+	slices.SortStableFunc(all, func(a, b admin.Outcome) int { return cmp.Compare(parseOutcomeID(b), parseOutcomeID(a)) })
+	return all
+}
+
+// parseOutcomeID returns the ID of o, or 0 if it is invalid.
+func parseOutcomeID(o admin.Outcome) int64 {
+	id, _ := message.ParseID(o.ID)
+	return id
+}
+
 func (o *outcomes) isDelivered() bool {
-	for _, m := range o.Messages {
-		if !isDelivered(m.Outcome) {
-			return false
-		}
+	all := o.all()
+	if slices.ContainsFunc(all, func(m admin.Outcome) bool { return !isDelivered(m.Outcome) }) {
+		return false
 	}
-	return len(o.Messages) > 0 || o.Note != "" && !o.IsUnused && len(o.Refusals) == 0
+	if len(o.Messages) == 0 && o.Note != "" {
+		return !o.IsUnused && len(o.Refusals) == 0
+	}
+	return len(all) > 0
 }
 
 // print prints a line for each message.
@@ -177,11 +193,8 @@ func (o *outcomes) print(out, errs io.Writer) error {
 		fmt.Fprintln(errs, `gopush: more pushes are scheduled: "gopush push KEY --list" shows all`)
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
-	for _, m := range o.Messages {
-		at := ""
-		if id, err := message.ParseID(m.ID); err == nil {
-			at = formatTime(message.IDTime(id), time.Now())
-		}
+	for _, m := range o.all() {
+		at := formatTime(cmp.Or(m.Time, message.IDTime(parseOutcomeID(m))), time.Now())
 		outcome := m.Outcome
 		if m.Receipt != "" {
 			outcome += " (" + m.Receipt + ")"

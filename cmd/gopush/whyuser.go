@@ -42,7 +42,9 @@ func (c *whyCmd) explainUser(ctx context.Context, app *kong.Kong, line commandLi
 		text := strings.TrimSpace(n.Text + " " + n.Advice)
 		heading := strings.TrimSpace(n.Key + "  " + n.ID + "  " + n.Name)
 		if n.State != "" {
-			heading += "  " + n.Sight + ", " + strings.ReplaceAll(n.State, "_", " ")
+			// A node of version 0.12.0 reports no outcome.
+			states := strings.TrimPrefix(n.Outcome+", "+n.Sight+", "+n.State, ", ")
+			heading += "  " + strings.ReplaceAll(states, "_", " ")
 		}
 		fmt.Fprintf(app.Stdout, "%s  %s\n    %s\n", formatTime(n.Time, now), escapeCell(heading), escapeCell(text))
 	}

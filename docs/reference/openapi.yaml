@@ -2737,6 +2737,7 @@ components:
       properties:
         key: {type: string}
         id: {$ref: "#/components/schemas/MessageID"}
+        time: {type: string, format: date-time}
         outcome: {type: string}
         text: {type: string}
         do: {type: string}
@@ -2755,6 +2756,7 @@ components:
         key: {type: string}
         messages: {type: array, items: {$ref: "#/components/schemas/Outcome"}}
         more: {type: boolean}
+        gone: {type: array, items: {$ref: "#/components/schemas/Outcome"}}
         note: {type: string}
         unused: {type: boolean}
         stream: {type: string}
@@ -2768,6 +2770,7 @@ components:
       required: [id, outcome, text]
       properties:
         id: {$ref: "#/components/schemas/MessageID"}
+        time: {type: string, format: date-time}
         outcome: {type: string}
         receipt: {type: string}
         text: {type: string}
@@ -2826,6 +2829,7 @@ components:
         time: {type: string, format: date-time}
         name: {type: string}
         title: {type: string}
+        outcome: {type: string}
         sight: {type: string, description: "How far the user has got with the message, such as unseen or read."}
         state: {type: string, description: "What has become of its notification, such as sent or muted."}
         text: {type: string}

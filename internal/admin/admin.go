@@ -22,6 +22,7 @@ package admin
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"gopush/internal/access/auditlog"
@@ -51,7 +52,10 @@ type Config struct {
 	Hub     *channel.Hub
 	Gateway *gateway.Gateway
 	Groups  store.Groups
+	Items   store.Items
 	Records *records.Store // nil if records_keep = 0
+	// RecordsKeep is how long connection records are kept.
+	RecordsKeep time.Duration
 	// LastDelay returns the latest signals of a key after which this node's live pages had to take
 	// turns, or the zero value. It may be nil.
 	LastDelay func(key string) why.Delay
@@ -101,6 +105,7 @@ type Admin struct {
 	connections *connections
 	health      *healthService
 	records     *connectionRecords
+	departures  *departures
 }
 
 // A feature is a group of routes for operators. Its routes method is called once for each admin
@@ -111,12 +116,12 @@ type feature interface{ routes() []web.Route }
 // features exchange with other nodes, so call it before the cluster runs.
 func New(cfg Config) *Admin {
 	audit, health, records := newAuditReader(&cfg), newHealthService(&cfg), newConnectionRecords(&cfg)
-	connections := newConnections(&cfg)
-	return &Admin{connections: connections, health: health, records: records, features: []feature{
+	connections, departures := newConnections(&cfg), &departures{&cfg}
+	return &Admin{connections: connections, health: health, records: records, departures: departures, features: []feature{
 		connections,
 		newKeyDirectory(&cfg),
 		health,
-		&explainer{&cfg, records, audit},
+		&explainer{&cfg, records, audit, departures},
 		audit,
 		newDrainControl(&cfg),
 		&clusterInfo{&cfg},
@@ -131,8 +136,13 @@ func (a *Admin) Routes() (all []web.Route) {
 	return all
 }
 
-// Run checks the node's health every second until ctx ends.
-func (a *Admin) Run(ctx context.Context) { a.health.run(ctx) }
+// Run checks the node's health and the list of nodes every second until ctx ends.
+func (a *Admin) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { a.departures.run(ctx) })
+	a.health.run(ctx)
+	wg.Wait()
+}
 
 // EndStreams ends all current and future streaming responses, for which the shutdown of an
 // http.Server would otherwise wait.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/admin/why"
+	"gopush/internal/channel"
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
 	"gopush/internal/message"
@@ -21,11 +22,12 @@ type connectionRecords struct {
 	store    *records.Store // nil if records_keep = 0
 	question peers.Question[recordQuery, keyRecords]
 
+	hub       *channel.Hub
 	lastDelay func(key string) why.Delay // may be nil
 }
 
 func newConnectionRecords(cfg *Config) *connectionRecords {
-	r := &connectionRecords{self: cfg.Nodes.Self(), gateway: cfg.Gateway, store: cfg.Records, lastDelay: cfg.LastDelay}
+	r := &connectionRecords{self: cfg.Nodes.Self(), gateway: cfg.Gateway, store: cfg.Records, hub: cfg.Hub, lastDelay: cfg.LastDelay}
 	r.question = peers.NewQuestion(cfg.Nodes, "records", r.findLocal)
 	return r
 }
@@ -34,8 +36,15 @@ func newConnectionRecords(cfg *Config) *connectionRecords {
 type recordQuery struct {
 	Key   string `json:"key"`
 	Limit int    `json:"limit"`
+	// User lets a node leave out the subscriptions and reads of other users. It must be equal to
+	// records.UserOf(User). Nodes of version 0.12.0 ignore it.
+	User string `json:"user,omitempty"`
 	// Reads also requests the records that show when the key's history was read.
 	Reads bool `json:"reads,omitempty"`
+}
+
+func (q recordQuery) forStore() records.Query {
+	return records.Query{Key: q.Key, User: q.User, Limit: q.Limit}
 }
 
 // keyRecords is one node's answer to a recordQuery.
@@ -43,6 +52,7 @@ type keyRecords struct {
 	Records []records.Record `json:"records"`
 	Reads   []records.Read   `json:"reads,omitempty"` // oldest first
 	Delays  []why.Delay      `json:"delays,omitempty"`
+	Leaps   []why.Leap       `json:"leaps,omitempty"`
 	// Since is the time back to which the node's connection records reach. Connections that ended
 	// earlier are unknown.
 	Since time.Time `json:"since"`
@@ -55,7 +65,7 @@ func (r *connectionRecords) find(ctx context.Context, q recordQuery) (all keyRec
 	answers, missing, err := r.question.Ask(ctx, "", q)
 	for _, a := range answers {
 		all.Records, all.Reads = append(all.Records, a.Records...), append(all.Reads, a.Reads...)
-		all.Delays = append(all.Delays, a.Delays...)
+		all.Delays, all.Leaps = append(all.Delays, a.Delays...), append(all.Leaps, a.Leaps...)
 		if a.Since.After(all.Since) {
 			all.Since = a.Since
 		}
@@ -72,7 +82,7 @@ func newestRecords(all []records.Record, limit int) []records.Record {
 
 // findLocal returns this node's records of a key, completed with the state of its open connections.
 func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]keyRecords, error) {
-	open := openConnections{key: q.Key, byID: make(map[uint64]*records.Record)}
+	open := openConnections{key: q.Key, user: q.User, byID: make(map[uint64]*records.Record)}
 	err := open.readNextPage(ctx, r.gateway)
 	if err != nil {
 		return nil, err
@@ -80,7 +90,7 @@ func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]key
 	answer := keyRecords{Since: time.Now().UTC()}
 	if r.store != nil {
 		isOpen := func(connection uint64) bool { return open.byID[connection] != nil }
-		if answer.Records, answer.Since, err = r.store.Find(ctx, q.Key, q.Limit, isOpen); err != nil {
+		if answer.Records, answer.Since, err = r.store.Find(ctx, q.forStore(), isOpen); err != nil {
 			return nil, fmt.Errorf("%w: %w", message.ErrUnavailable, err)
 		}
 	}
@@ -112,6 +122,8 @@ func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]key
 	if r.lastDelay != nil {
 		answer.Delays = []why.Delay{r.lastDelay(q.Key)}
 	}
+	at, first, last := r.hub.LastLeap()
+	answer.Leaps = []why.Leap{{Time: at, First: first, Last: last}}
 	answer.Reads, err = r.findLocalReads(ctx, q)
 	return []keyRecords{answer}, err
 }
@@ -121,7 +133,7 @@ func (r *connectionRecords) findLocalReads(ctx context.Context, q recordQuery) (
 	if !q.Reads || r.store == nil {
 		return nil, nil
 	}
-	reads, err := r.store.FindReads(ctx, q.Key, q.Limit)
+	reads, err := r.store.FindReads(ctx, q.forStore())
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", message.ErrUnavailable, err)
 	}
@@ -135,6 +147,7 @@ func (r *connectionRecords) findLocalReads(ctx context.Context, q recordQuery) (
 // newest first, because a key may have very many subscribers.
 type openConnections struct {
 	key   string
+	user  string                     // "" for all users
 	byID  map[uint64]*records.Record // indexed by Record.Connection
 	after gateway.Place
 	pages int
@@ -148,7 +161,7 @@ type openConnections struct {
 const maxConnectionPages = 20
 
 func (o *openConnections) readNextPage(ctx context.Context, g *gateway.Gateway) error {
-	found, err := g.Find(ctx, gateway.Search{Key: o.key, Newest: true, Limit: gateway.MaxFound, After: o.after})
+	found, err := g.Find(ctx, gateway.Search{Key: o.key, User: o.user, Newest: true, Limit: gateway.MaxFound, After: o.after})
 	if err != nil {
 		return fmt.Errorf("%w: %w", message.ErrUnavailable, err)
 	}

@@ -17,9 +17,10 @@ import (
 // messages, positions and wake-ups from the store, connections from the records of all nodes, and deletions
 // from the audit log.
 type explainer struct {
-	cfg     *Config
-	records *connectionRecords
-	audit   *auditReader
+	cfg        *Config
+	records    *connectionRecords
+	audit      *auditReader
+	departures *departures
 }
 
 func (e *explainer) routes() []web.Route {
@@ -33,8 +34,9 @@ func (e *explainer) routes() []web.Route {
 
 // Explanation is the response to GET /v1/why?key=KEY&id=ID.
 type Explanation struct {
-	Key string `json:"key"`
-	ID  string `json:"id"`
+	Key  string    `json:"key"`
+	ID   string    `json:"id"`
+	Time time.Time `json:"time"` // of the push
 	// Outcome is one of delivered, late, signal, unconfirmed, waiting, gone, not_stored,
 	// never_pushed and unknown.
 	Outcome string   `json:"outcome"`
@@ -66,6 +68,8 @@ type Outcomes struct {
 	Key      string    `json:"key"`
 	Messages []Outcome `json:"messages"`
 	More     bool      `json:"more,omitempty"` // older messages exist
+	// Gone is like Messages, for recent messages that have expired or were deleted.
+	Gone []Outcome `json:"gone,omitempty"`
 	// Note describes a stream, or says why the key stores no messages if its namespace is set up
 	// that way.
 	Note string `json:"note,omitempty"`
@@ -84,10 +88,11 @@ type Outcomes struct {
 
 // Outcome is the delivery outcome of one message.
 type Outcome struct {
-	ID      string `json:"id"`
-	Outcome string `json:"outcome"`
-	Receipt string `json:"receipt,omitempty"` // as in Explanation
-	Text    string `json:"text"`
+	ID      string    `json:"id"`
+	Time    time.Time `json:"time,omitzero"` // of the push
+	Outcome string    `json:"outcome"`
+	Receipt string    `json:"receipt,omitempty"` // as in Explanation
+	Text    string    `json:"text"`
 }
 
 func (e *explainer) serveWhy(r *http.Request) (any, error) {
@@ -115,45 +120,44 @@ func (e *explainer) serveWhy(r *http.Request) (any, error) {
 
 // explain explains the outcome of one message, for all clients or for one user.
 func (e *explainer) explain(ctx context.Context, key, user string, id int64) (answer Explanation, err error) {
-	f, err := e.collectFacts(ctx, key, user)
+	f, err := e.collectStoreFacts(ctx, key, user)
 	if err != nil {
 		return answer, err
 	}
-	if f.Stored, err = e.readAround(ctx, key, id, f.Records); err != nil {
+	stored, err := e.readAround(ctx, key, id)
+	if err != nil {
 		return answer, err
 	}
-	if err := e.addPositions(ctx, f, user, id); err != nil {
-		return answer, err
+	f.Stored = convertMessages(stored, nil)
+	isAbsent := !containsMessage(f.Stored, id)
+	if isAbsent {
+		gone, err := e.findGone(ctx, f, []int64{id})
+		if err != nil {
+			return answer, err
+		}
+		f.IsReplaced = len(gone) == 0
 	}
-	if f.IsReplaced, err = e.cfg.Hub.IsReplaced(ctx, key, id); err != nil {
-		return answer, err
-	}
-	if f.Groups, err = e.readGroups(ctx, key, id, id); err != nil {
+
+	if err := e.addDeliveryFacts(ctx, f, subject{user, stored, []int64{id}}); err != nil {
 		return answer, err
 	}
 	if err := e.addNotifications(ctx, f, user, id, id); err != nil {
 		return answer, err
 	}
+
 	found := f.Explain(id)
-	if (f.Policy.IsInbox || found.Outcome != why.Delivered && found.Outcome != why.Late) && !containsMessage(f.Stored, id) {
-		if err := e.addAbsenceFacts(ctx, f, id); err != nil {
+	if isAbsent && found.Outcome != why.Delivered && found.Outcome != why.Late {
+		if f.SimilarKeys, f.InSimilarKey, err = e.findSimilarKeys(ctx, key, id); err != nil {
 			return answer, err
-		}
-		// A position proves more if it has moved before the message was deleted, so count again.
-		if len(f.Deletions) > 0 && !f.HasMorePositions {
-			if err := e.addPositions(ctx, f, user, id); err != nil {
-				return answer, err
-			}
 		}
 		found = f.Explain(id)
 	}
-	answer = Explanation{
-		Key: key, ID: message.FormatID(id), Outcome: string(found.Outcome), Text: found.Text, Advice: found.Advice,
+	return Explanation{
+		Key: key, ID: message.FormatID(id), Time: found.Pushed.UTC(), Outcome: string(found.Outcome), Text: found.Text, Advice: found.Advice,
 		Events: convertEvents(found.Events), Similar: f.SimilarKeys, Missing: append([]string{}, f.Missing...),
 		Receipt: string(found.State), Receipts: convertReceipts(found.Receipts), MoreReceipts: found.MoreReceipts,
 		Notifications: convertNotifications(found.Notifications), MoreNotifications: found.MoreNotifications,
-	}
-	return answer, nil
+	}, nil
 }
 
 func convertEvents(source []why.Event) []Event {
@@ -170,30 +174,13 @@ func containsMessage(stored []why.Message, id int64) bool {
 	return slices.ContainsFunc(stored, func(m why.Message) bool { return m.ID == id })
 }
 
-// listOutcomes returns the outcome of each stored message of key, newest first.
+// listOutcomes returns the outcomes of the newest messages of key, newest first.
 func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit int) (list Outcomes, err error) {
-	f, err := e.collectFacts(ctx, key, user)
+	f, ids, err := e.collectListFacts(ctx, key, user, limit)
 	if err != nil {
 		return list, err
 	}
-	if f.Stored, err = e.readNewest(ctx, key, limit, f.Records); err != nil {
-		return list, err
-	}
-	if len(f.Stored) > 0 {
-		ids := make([]int64, len(f.Stored))
-		for i, m := range f.Stored {
-			ids[i] = m.ID
-		}
-		if err := e.addPositions(ctx, f, user, ids...); err != nil {
-			return list, err
-		}
-		if f.Groups, err = e.readGroups(ctx, key, f.Stored[0].ID, f.Last); err != nil {
-			return list, err
-		}
-		if err := e.addNotifications(ctx, f, user, f.Stored[0].ID, f.Stored[len(f.Stored)-1].ID); err != nil {
-			return list, err
-		}
-	}
+
 	list = Outcomes{Key: key, Note: f.Policy.Note(), Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
 	if list.Scheduled, list.MoreScheduled, err = e.listScheduled(ctx, key, limit); err != nil {
 		return list, err
@@ -206,16 +193,46 @@ func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit in
 			return list, err
 		}
 	}
-	for i, found := range f.ExplainAll() {
-		list.Messages = append(list.Messages, Outcome{ID: message.FormatID(f.Stored[i].ID), Outcome: string(found.Outcome), Receipt: string(found.State), Text: found.Text})
+
+	for i, found := range slices.Backward(f.ExplainAll(ids)) {
+		row := Outcome{ID: message.FormatID(ids[i]), Time: found.Pushed.UTC(), Outcome: string(found.Outcome), Receipt: string(found.State), Text: found.Text}
+		// Every key that has been in use for long has had a message before its oldest one.
+		isHistory := found.Pushed.Before(f.Since) && (len(f.Stored) == 0 || ids[i] < f.Stored[0].ID)
+		if containsMessage(f.Stored, ids[i]) {
+			list.Messages = append(list.Messages, row)
+		} else if !isHistory {
+			list.Gone = append(list.Gone, row)
+		}
 	}
-	slices.Reverse(list.Messages)
 	if len(f.Stored) == 0 {
 		list.Refusals = convertEvents(f.Refusals())
 		list.IsUnused = f.Last == 0 && !slices.ContainsFunc(f.Records, isSubscription)
-		return list, nil
 	}
-	older, err := e.cfg.Hub.Range(ctx, key, 0, f.Stored[0].ID-1, true, 1, 1)
-	list.More = len(older) > 0
+	list.More, err = e.hasOlderMessages(ctx, f)
 	return list, err
+}
+
+// collectListFacts collects the facts about the newest messages of key, including those that are
+// known to be gone. It also returns their IDs in ascending order.
+func (e *explainer) collectListFacts(ctx context.Context, key, user string, limit int) (f *why.Facts, ids []int64, err error) {
+	if f, err = e.collectStoreFacts(ctx, key, user); err != nil {
+		return nil, nil, err
+	}
+	stored, err := e.readNewest(ctx, key, limit)
+	if err != nil {
+		return nil, nil, err
+	}
+	f.Stored = convertMessages(stored, nil)
+	if !f.IsStream { // The messages of a stream end together, which its note says.
+		if ids, err = e.listGone(ctx, f, namedIDs(f), limit); err != nil {
+			return nil, nil, err
+		}
+	}
+	ids = append(ids, f.StoredIDs()...)
+	slices.Sort(ids)
+
+	if err := e.addDeliveryFacts(ctx, f, subject{user, stored, ids}); err != nil || len(ids) == 0 {
+		return f, nil, err
+	}
+	return f, ids, e.addNotifications(ctx, f, user, ids[0], ids[len(ids)-1])
 }

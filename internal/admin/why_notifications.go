@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -59,9 +60,7 @@ func (e *explainer) addNotifications(ctx context.Context, f *why.Facts, user str
 			f.Omitted = append(f.Omitted, reports[i].Message)
 		}
 	}
-	if owners := e.cfg.Access().ReservedFor(f.Key); user == "" && len(owners) == 1 {
-		user = owners[0]
-	}
+	user = cmp.Or(user, e.soleOwnerOf(f.Key))
 	if err != nil || user == "" || !f.HasPhoneApps && !f.Policy.IsInbox {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"gopush/internal/access/auth"
 	"gopush/internal/admin/why"
+	"gopush/internal/base/parallel"
 	"gopush/internal/feature/notify/devices"
 	"gopush/internal/feature/notify/provider"
 	"gopush/internal/feature/userkeys"
@@ -41,15 +42,18 @@ type UserKey struct {
 
 // UserNotification explains a message, or a push that is scheduled or was cancelled.
 type UserNotification struct {
-	Key    string    `json:"key"`
-	ID     string    `json:"id,omitempty"`
-	Time   time.Time `json:"time"`
-	Name   string    `json:"name,omitempty"`  // the value of replace
-	Title  string    `json:"title,omitempty"` // a part of the payload, so it needs the right admin
-	Sight  string    `json:"sight,omitempty"` // a why.Sight; absent unless it is a message
-	State  string    `json:"state,omitempty"` // a why.Fate; absent unless it is a message
-	Text   string    `json:"text"`
-	Advice string    `json:"do,omitempty"`
+	Key     string    `json:"key"`
+	ID      string    `json:"id,omitempty"`
+	Time    time.Time `json:"time"`
+	Name    string    `json:"name,omitempty"`    // the value of replace
+	Title   string    `json:"title,omitempty"`   // a part of the payload, so it needs the right admin
+	Outcome string    `json:"outcome,omitempty"` // as in Explanation; absent unless it is a message
+	Sight   string    `json:"sight,omitempty"`   // a why.Sight; absent unless it is a message
+	State   string    `json:"state,omitempty"`   // a why.Fate; absent unless it is a message
+	Text    string    `json:"text"`
+	Advice  string    `json:"do,omitempty"`
+
+	id int64 // the value of ID
 }
 
 // A userReport collects the answer about one user.
@@ -107,19 +111,21 @@ func (u *userReport) collect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
+	// Read the scheduled pushes before the messages, so that a push that becomes due between the two
+	// reads is not missed.
 	for _, key := range keys {
-		// Read the scheduled pushes before the messages, so that a push that becomes due between
-		// the two reads is not missed.
 		if err := u.addSchedules(ctx, key); err != nil {
 			return err
 		}
-		if err := u.addMessages(ctx, key); err != nil {
-			return err
-		}
 	}
+	if err := u.addMessages(ctx, keys); err != nil {
+		return err
+	}
+
 	earliestFirst := func(a, b UserNotification) int { return a.Time.Compare(b.Time) }
 	latestFirst := func(a, b UserNotification) int { return earliestFirst(b, a) }
-	a.Notifications = u.firstPage(a.Notifications, latestFirst)
+	a.Notifications = u.firstPage(a.Notifications, func(a, b UserNotification) int { return cmp.Compare(b.id, a.id) })
 	a.Scheduled = u.firstPage(a.Scheduled, earliestFirst)
 	a.Cancelled = u.firstPage(a.Cancelled, latestFirst)
 	return nil
@@ -171,36 +177,82 @@ func (u *userReport) addSchedules(ctx context.Context, key string) error {
 	return err
 }
 
-// addMessages adds key and its newest messages, including those that are known to be gone.
-func (u *userReport) addMessages(ctx context.Context, key string) error {
+// A keyReport is the part of a report that concerns the messages of one key.
+type keyReport struct {
+	key           UserKey
+	notifications []UserNotification
+	more          bool // the key has older messages
+}
+
+// maxConcurrentKeys limits the keys that one report examines at a time. Each may wait for a node that
+// does not answer, and holds up to maxReadSize.
+const maxConcurrentKeys = 4
+
+// addMessages adds the keys and their newest messages, including those that are known to be gone.
+func (u *userReport) addMessages(ctx context.Context, keys []string) error {
+	reports := make([]keyReport, len(keys))
+	err := parallel.Each(len(keys), maxConcurrentKeys, func(i int) (err error) {
+		reports[i], err = u.explainKey(ctx, keys[i])
+		return err
+	})
+
+	for _, r := range reports {
+		u.answer.Keys = append(u.answer.Keys, r.key)
+		u.answer.Notifications = append(u.answer.Notifications, r.notifications...)
+		u.answer.More = u.answer.More || r.more
+	}
+	return err
+}
+
+func (u *userReport) explainKey(ctx context.Context, key string) (r keyReport, err error) {
 	f, stored, err := u.readKey(ctx, key)
 	if err != nil {
-		return err
+		return r, err
 	}
-	row := UserKey{Key: key}
+	r.key.Key = key
 	if end := message.IDTime(f.Recipient.Marks.MuteEnd()); end.After(f.Now) {
-		row.MutedUntil = end.UTC().Truncate(time.Second)
+		r.key.MutedUntil = end.UTC().Truncate(time.Second)
 	}
-	u.answer.Keys = append(u.answer.Keys, row)
-	for i := range stored {
-		n := explainToUser(f, stored[i].ID)
-		n.Name = stored[i].Name()
-		if u.withTitles {
+	if r.more, err = u.hasOlderMessages(ctx, f); err != nil {
+		return r, err
+	}
+
+	known := namedIDs(f)
+	for _, w := range f.Recipient.WakeUps {
+		known = append(known, w.First)
+	}
+	gone, err := u.listGone(ctx, f, known, u.limit)
+	ids := slices.Concat(f.StoredIDs(), gone)
+	if err != nil || len(ids) == 0 {
+		return r, err
+	}
+	if err := u.addDeliveryFacts(ctx, f, subject{u.account.user, stored, slices.Sorted(slices.Values(ids))}); err != nil {
+		return r, err
+	}
+
+	for i, a := range f.ExplainToUser(ids) {
+		n := UserNotification{
+			Key: key, ID: message.FormatID(ids[i]), id: ids[i], Time: a.Pushed.UTC(),
+			Outcome: string(a.Outcome), Sight: string(a.Sight), State: string(a.Fate), Text: a.Text, Advice: a.Advice,
+		}
+		if i < len(stored) {
+			n.Name = stored[i].Name()
+		}
+		if i < len(stored) && u.withTitles {
 			n.Title = provider.Headline(&stored[i])
 		}
-		u.answer.Notifications = append(u.answer.Notifications, n)
+		r.notifications = append(r.notifications, n)
 	}
-	return u.addGone(ctx, f)
+	return r, nil
 }
 
 func (u *userReport) readKey(ctx context.Context, key string) (f *why.Facts, stored []message.Message, err error) {
 	if f, err = u.collectStoreFacts(ctx, key, u.account.user); err != nil {
 		return nil, nil, err
 	}
-	if stored, err = u.cfg.Hub.Range(ctx, key, 0, math.MaxInt64, true, u.limit+1, maxReadSize); err != nil {
+	if stored, err = u.readNewest(ctx, key, u.limit); err != nil {
 		return nil, nil, err
 	}
-	slices.Reverse(stored)
 	f.Stored = convertMessages(stored, nil)
 	var from int64
 	if len(stored) > 0 {
@@ -211,57 +263,4 @@ func (u *userReport) readKey(ctx context.Context, key string) (f *why.Facts, sto
 		from = min(from, cmp.Or(stored[0].Prev, from))
 	}
 	return f, stored, u.addRecipient(ctx, f, u.account, from, math.MaxInt64)
-}
-
-func explainToUser(f *why.Facts, id int64) UserNotification {
-	n := UserNotification{Key: f.Key, ID: message.FormatID(id), Time: message.IDTime(id).UTC()}
-	story := f.ExplainToUser(id)
-	n.Sight, n.State, n.Text, n.Advice = string(story.Sight), string(story.Fate), story.Text, story.Advice
-	return n
-}
-
-// addGone adds the messages that have expired or were deleted.
-func (u *userReport) addGone(ctx context.Context, f *why.Facts) error {
-	var gone []int64
-	for _, id := range absentIDs(f, u.limit) {
-		// The message may still be stored, and just be older than the page that was read.
-		found, err := u.cfg.Hub.Range(ctx, f.Key, id, id, false, 1, 1)
-		if err != nil {
-			return err
-		}
-		isReplaced, err := u.cfg.Hub.IsReplaced(ctx, f.Key, id)
-		switch {
-		case err != nil:
-			return err
-		case len(found) > 0:
-			u.answer.More = true
-		case !isReplaced:
-			gone = append(gone, id)
-		}
-	}
-	if len(gone) == 0 {
-		return nil
-	}
-	var err error
-	f.Deletions, err = u.readDeletions(ctx, f.Key)
-	for _, id := range gone {
-		u.answer.Notifications = append(u.answer.Notifications, explainToUser(f, id))
-	}
-	return err
-}
-
-// absentIDs returns the newest IDs that the key's record, its messages or its wake-ups name, but
-// that are not in f.Stored.
-func absentIDs(f *why.Facts, limit int) []int64 {
-	ids := []int64{f.Last}
-	for _, m := range f.Stored {
-		ids = append(ids, m.Prev)
-	}
-	for _, w := range f.Recipient.WakeUps {
-		ids = append(ids, w.First)
-	}
-	ids = slices.DeleteFunc(ids, func(id int64) bool { return id <= f.CompleteAfter || containsMessage(f.Stored, id) })
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	return ids[max(0, len(ids)-limit):]
 }

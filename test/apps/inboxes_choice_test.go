@@ -39,7 +39,7 @@ func TestNodeFromInitTakesUrgentMessagesAndWarnsOfMistakes(t *testing.T) {
 	for _, query := range []string{"?wake_after=1", "?wake_after=1&delay=60"} {
 		n.admin("POST", "/v1/push/inbox:%23ada"+query, "1", "")
 	}
-	n.awaitStory("ada", "the node has neither")
+	n.awaitStory("ada", `"state":"silent"`)
 	for user, want := range map[string]int{"None": 1, "undefined": 1, "nina": 0} {
 		for _, text := range []string{"hello", "-"} {
 			_, stderr, _ := testkit.RunCommand(t, "a\nb\n", "push", "--addr", n.Admin[0], "inbox:#"+user, text)

@@ -62,7 +62,7 @@ func TestWhyPointsOutAnUnfinishedErasure(t *testing.T) {
 
 	n.admin("DELETE", "/v1/users/ada", "", "")
 	for _, key := range keys {
-		if got := n.admin("GET", path(key), "", "no longer stored"); strings.Contains(got, "has not finished") {
+		if got := n.admin("GET", path(key), "", "deleted when the user was erased"); strings.Contains(got, "has not finished") {
 			t.Errorf("the answer for %s doubts a complete erasure: %s", key, got)
 		}
 	}

@@ -102,8 +102,8 @@ func TestSupportLearnsWhyAReminderDidNotArrive(t *testing.T) {
 		{"banned", "", "signed_out", "because the user was banned", ""},
 		{"muted", "", "muted", "because the user had muted the key.", ""},
 		{"seen", "?wake_after=3600", "seen_in_time", "no phone was notified, because the user saw it in time", ""},
-		{"expired", "?expire=1", "gone", "Not known to have been seen, and it has expired", ""},
-		{"deleted", "?wake_after=3600", "gone", "Not known to have been seen, and it was deleted", ""},
+		{"expired", "?expire=1", "gone", "It has expired. Not known to have been seen", ""},
+		{"deleted", "?wake_after=3600", "gone", "It was deleted by", ""},
 		{"dead", "", "failed", "had a dead token, and was removed", ""},
 		{"paused", "", "failing", "(ios) is paused", "BadDeviceToken"},
 		{"failing", "", "failing", "(ios) is failing, and the node tries again", "ServiceUnavailable"},
@@ -161,7 +161,7 @@ func TestWhyInventsNoNotificationAfterARestore(t *testing.T) {
 	if got := n.awaitStory("ada", kept); strings.Count(got, `"id":`) != 1 {
 		t.Errorf("after a restore, the notifications of ada are %s, want only %s", got, kept)
 	}
-	n.admin("GET", "/v1/why?key=inbox:%23ada&id="+lost, "", "may have been lost by the store")
+	n.admin("GET", "/v1/why?key=inbox:%23ada&id="+lost, "", "The store may have lost it")
 }
 
 func TestWhyKeepsItsAnswerWhenPhonesComeAndGo(t *testing.T) {

@@ -16,7 +16,7 @@ func consoleNotifications(t *testing.T, b *browser) {
 	testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/users/ada/tokens"), "")
 	p := b.openConsoleTab(t, n.AdminURL("/#/user/ada"))
 	p.awaitText(`[aria-label="Notifications"]`, "<b>Dentist</b>")
-	p.awaitText(`[aria-label="Notifications"]`, "Not seen; no phone was notified")
+	p.awaitText(`[aria-label="Notifications"]`, `Not acknowledged by user "ada"`)
 	p.awaitText(`[aria-label="Notifications"] .state`, "No wake-up")
 	p.awaitText(`[aria-label="Scheduled and cancelled"]`, "invoice")
 	p.awaitText(`[aria-label="Inboxes and mutes"]`, "muted without an end")
@@ -25,4 +25,11 @@ func consoleNotifications(t *testing.T, b *browser) {
 	p.resize(360, 740)
 	p.await(`[...document.querySelectorAll("main td")].every(cell => cell.getBoundingClientRect().right <= 360)`)
 	p.expectClean(n.AdminURL(""))
+
+	// The page of a key also lists a message that is no longer stored.
+	id := n.PushID("inbox:%23ada", "1", "")
+	testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/inbox:%23ada/messages?id="+id), "")
+	p = b.openConsoleTab(t, n.AdminURL("/#/key/inbox:%23ada"))
+	p.awaitText(`.messages li:first-child .out`, "gone")
+	p.awaitText(`.why`, "It was deleted by")
 }

@@ -38,7 +38,33 @@ func (f *Facts) provesAbsence(d *delivery, m *target) bool {
 // hasAllRecords reports whether the facts have every connection that was open at or after the push.
 func (f *Facts) hasAllRecords(m *target) bool {
 	wasShared := f.WasShared != nil && f.WasShared(m.pushed)
-	return len(f.Missing) == 0 && !f.HasMoreRecords && !m.pushed.Before(f.Since) && !wasShared
+	return len(f.Missing) == 0 && !f.HasMoreRecords && !m.earliest.Before(f.completeSince()) && !wasShared
+}
+
+// completeSince returns the time from which the nodes that were asked have had all connections.
+func (f *Facts) completeSince() time.Time {
+	since := f.Since
+	for _, d := range f.Departures {
+		since = maxTime(since, d.Time)
+	}
+	return since
+}
+
+// describeDepartures returns a clause that names the nodes which have left since the push, or "".
+func (f *Facts) describeDepartures(m *target) string {
+	var names []string
+	for _, d := range f.Departures {
+		if m.earliest.Before(d.Time) {
+			names = append(names, d.Node)
+		}
+	}
+	switch len(names) {
+	case 0:
+		return ""
+	case 1:
+		return names[0] + " has left the cluster since the push"
+	}
+	return joinFew(names) + " have left the cluster since the push"
 }
 
 // mayHaveCarried reports whether the message may have been sent on the connection r.

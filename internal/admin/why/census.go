@@ -116,7 +116,7 @@ func (c *Census) hashTraits(owned []Position) uint64 {
 		p := &owned[i]
 		write(p.User == "", p.IsReadMarker(), p.resumes(), p.ID == 0, p.showsReading(), p.Marks == nil)
 		for _, m := range c.targets {
-			write(p.ID < m.id, p.ID == m.id, p.wasEnrolledAfter(m), c.facts.proves(p, m), c.facts.wasStoredAt(m, p.Time), p.Time.Before(c.facts.Since))
+			write(p.ID < m.id, p.ID == m.id, p.wasEnrolledAfter(m), c.facts.proves(p, m), c.facts.wasStoredAt(m, p.Time), p.Time.Before(c.facts.completeSince()))
 			if p.Marks != nil {
 				isRead, set := p.Marks.Read(m.firstID())
 				write(isRead, set.IsZero(), p.hasMarked(m), p.Marks.Dismisses(m.firstID()))

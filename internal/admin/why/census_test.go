@@ -106,8 +106,8 @@ func TestCensusChangesNoAnswer(t *testing.T) {
 	}
 
 	summary := takeCensus(stored, m0, m1, m2)
-	got := summary.ExplainAll()
-	for i, want := range stored.ExplainAll() {
+	got := summary.ExplainAll(summary.StoredIDs())
+	for i, want := range stored.ExplainAll(stored.StoredIDs()) {
 		if got[i].Text != want.Text || got[i].Outcome != want.Outcome || got[i].State != want.State {
 			t.Errorf("answer %d of the list is\n%s\nwant\n%s", i, describe(got[i]), describe(want))
 		}

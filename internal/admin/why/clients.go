@@ -77,6 +77,9 @@ type clientSet struct {
 	possible []*records.Record // connections that may or may not have subscribed to this key
 	// attempts refused before the client named its keys, oldest first
 	refusedWithoutKey []*records.Record
+	// If the question is about one user, refusedWithoutUser has the refused attempts that may or may
+	// not have come from that user, oldest first.
+	refusedWithoutUser []*records.Record
 }
 
 // connectionEvent is the start or the end of a connection.
@@ -108,8 +111,8 @@ func (f *Facts) groupByClient() *clientSet {
 	for i := range f.Records {
 		r := &f.Records[i]
 		switch {
-		case f.User != "" && r.User != f.User && (r.User != "" || r.Refused == 0):
-			continue // Refusals without a user stay, because they may come from this user.
+		case !f.mayConcern(r):
+			continue
 		case r.Refused > 0 && r.IsKeyUncertain:
 			known.refusedWithoutKey = append(known.refusedWithoutKey, r)
 			continue
@@ -146,6 +149,20 @@ func (f *Facts) groupByClient() *clientSet {
 	slices.SortStableFunc(owned, byTime)
 	known.addOwners(f, owned, func(r *records.Record) owner { return cmp.Or(ownerOf(r), takenBy[r]) })
 	return known
+}
+
+// mayConcern reports whether the record r may belong to the answer.
+func (f *Facts) mayConcern(r *records.Record) bool {
+	switch {
+	case r.Refused == 0:
+		return f.User == "" || r.User == f.User
+	case r.User == "": // The attempt may have come from any user.
+		return true
+	case r.IsKeyUncertain:
+		return r.User == cmp.Or(f.User, f.Owner, r.User)
+	}
+	// An attempt on the user's own key may have had a token with another spelling of the user.
+	return f.User == "" || r.User == f.User || f.User == f.Owner
 }
 
 // takeSoleDevices removes each client that is the only one with its newest token, if that token has

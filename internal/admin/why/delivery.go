@@ -323,9 +323,11 @@ type deliveries struct {
 	// traced clients went offline. If no client ever subscribed, it lists all refused attempts.
 	refused []*records.Record
 	// refusedWithoutKey lists attempts that were refused before the client had named its keys. It
-	// includes only attempts with the address or token of a traced client. If no client is traced,
-	// it includes all such attempts since shortly before the push.
+	// includes only attempts with the address, token or user of a traced client.
 	refusedWithoutKey []*records.Record
+	// possibleRefusals lists the attempts since shortly before the push that cannot be attributed to
+	// the key or the user. It is set only if no connection is recorded with which to compare them.
+	possibleRefusals []*records.Record
 	// possible is a connection whose keys are not fully recorded, so that it may have subscribed to
 	// this key, and that had not ended before the push. It is nil if there is no such connection.
 	possible *records.Record
@@ -389,15 +391,14 @@ func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 
 // addRefusals adds the refused attempts that may explain why clients were offline.
 func (found *deliveries) addRefusals(known *clientSet, m *target) {
+	if len(found.all) == 0 || len(found.all) == 1 && found.all[0].client.isUnrecorded() {
+		found.addPossibleRefusals(known, m)
+	}
 	if len(found.all) == 0 {
 		found.refused = known.refused
-		for _, r := range known.refusedWithoutKey {
-			if r.Ended.After(m.pushed.Add(-recentlyLeftWindow)) {
-				found.refusedWithoutKey = append(found.refusedWithoutKey, r)
-			}
-		}
 		return
 	}
+
 	since := found.all[0].offlineSince(m)
 	for i := range found.all {
 		if at := found.all[i].offlineSince(m); at.Before(since) {
@@ -416,11 +417,25 @@ func (found *deliveries) addRefusals(known *clientSet, m *target) {
 	}
 }
 
+func (found *deliveries) addPossibleRefusals(known *clientSet, m *target) {
+	for _, r := range slices.Concat(known.refusedWithoutKey, known.refusedWithoutUser) {
+		isAttributed := len(found.all) > 0 && r.User != ""
+		if !isAttributed && r.Ended.After(m.pushed.Add(-recentlyLeftWindow)) {
+			found.possibleRefusals = append(found.possibleRefusals, r)
+		}
+	}
+	slices.SortStableFunc(found.possibleRefusals, func(a, b *records.Record) int { return a.Began.Compare(b.Began) })
+}
+
+// isUnrecorded reports whether no subscription of the client is recorded.
+func (c *client) isUnrecorded() bool { return len(c.connections) == 0 || c.onlyReads }
+
 // offlineSince returns when the client's last connection before the push ended, or the time of the
-// push if the client was connected then. The result has millisecond precision, like the records.
+// push if the client was connected then, with millisecond precision like the records. Without
+// connections, it returns a time shortly before the push.
 func (d *delivery) offlineSince(m *target) (since time.Time) {
 	if len(d.client.connections) == 0 {
-		return m.pushed.Truncate(time.Millisecond)
+		return m.pushed.Add(-recentlyLeftWindow)
 	}
 	for _, r := range d.client.connections {
 		switch end := latestEnd(r); {

@@ -23,12 +23,11 @@ func (f *Facts) explainErasure() string {
 	return "It was deleted when the user was erased on " + FormatMoment(f.OwnerErasedAt) + ", unless it had expired before."
 }
 
-// addUnfinishedErasure extends an explanation and replaces its advice if m has outlasted the
-// erasure of the key's owner. Otherwise it returns both unchanged.
-func (f *Facts) addUnfinishedErasure(m *target, text, advice string) (string, string) {
+// describeUnfinishedErasure returns a sentence and advice if m has outlasted the erasure of the
+// key's owner.
+func (f *Facts) describeUnfinishedErasure(m *target) (text, advice string) {
 	if m.stored == nil || !f.wasOwnerErasedAfter(m) {
-		return text, advice
+		return "", ""
 	}
-	text += " The erasure that began on " + FormatMoment(f.OwnerErasedAt) + " has not finished, because this message is still stored."
-	return text, unfinishedErasureAdvice
+	return " The erasure that began on " + FormatMoment(f.OwnerErasedAt) + " has not finished, because this message is still stored.", unfinishedErasureAdvice
 }

@@ -48,6 +48,9 @@ func refusalEvents(refused []*records.Record) (all []Event) {
 // timeline returns the timeline of the message, oldest event first.
 func (f *Facts) timeline(m *target, found *deliveries) (all []Event) {
 	all = append(all, Event{m.pushed, "", f.describePush(m)})
+	if m.earliest.Before(m.pushed) {
+		all[0].Text += ", perhaps up to " + formatDuration(m.pushed.Sub(m.earliest)) + " earlier"
+	}
 	if sender := m.sender(); sender != "" {
 		all[0].Text += fmt.Sprintf("; the sender is user %q", sender)
 	}
@@ -60,7 +63,7 @@ func (f *Facts) timeline(m *target, found *deliveries) (all []Event) {
 			}
 		}
 	}
-	all = append(all, refusalEvents(slices.Concat(found.refusedWithoutKey, found.refused))...)
+	all = append(all, refusalEvents(slices.Concat(found.possibleRefusals, found.refusedWithoutKey, found.refused))...)
 	if d := f.findDeletion(m.id); m.stored == nil && d != nil {
 		all = append(all, Event{d.Time, "", fmt.Sprintf("deleted by %q", d.By)})
 	}
@@ -140,6 +143,8 @@ func (f *Facts) connectionRole(m *target, d *delivery, r *records.Record) Event 
 	at, text := m.pushed, "sent to "+name+" "+how
 	if m.wasPushedBefore(r) {
 		at, text = r.Began, name+" connected "+how
+	} else if r.Sent < m.id && !wasKilled(r) {
+		text = name + " was connected " + how
 	}
 	return Event{at, r.Node, text + f.describeProgress(m, d, r)}
 }
@@ -178,8 +183,10 @@ func (f *Facts) describeProgress(m *target, d *delivery, r *records.Record) stri
 		return ", acknowledged by the client's machine"
 	case wasKilled(r):
 		return ", result unknown: the node was killed"
+	case r.Sent < m.id && r.Open:
+		return ", but has not been sent the message"
 	case r.Sent < m.id:
-		return ", but not sent before the connection ended"
+		return ", but was not sent the message before the connection ended"
 	case r.Unacknowledged < 0:
 		return ""
 	case r.Unacknowledged == 0:

@@ -43,7 +43,7 @@ func (f *Facts) mayHideGap(c *client, p *Position, m *target) bool {
 		return false
 	}
 
-	isRecorded := !p.Time.Before(f.Since) && len(f.Missing) == 0 && (c.user != "" || len(c.connections) > 0)
+	isRecorded := !p.Time.Before(f.completeSince()) && len(f.Missing) == 0 && (c.user != "" || len(c.connections) > 0)
 	usesOtherProtocol := func(r *records.Record) bool { return r.Protocol != "centrifuge" && c.isUsedBy(r, p) }
 	return !isRecorded && !slices.ContainsFunc(c.connections, usesOtherProtocol)
 }

@@ -1,8 +1,8 @@
 package why
 
 import (
-	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"gopush/internal/feature/notify"
@@ -60,13 +60,6 @@ type WakeUp struct {
 	Event       Notification            // for the backend; its State is empty if there was none
 }
 
-// A Story says what has become of a message for one user.
-type Story struct {
-	Sight        Sight
-	Fate         Fate
-	Text, Advice string // The advice may be empty.
-}
-
 // Sight says how far the user has got with a message.
 type Sight string
 
@@ -80,14 +73,29 @@ const (
 	SightUnknown   Sight = "unknown"
 )
 
-// ExplainToUser says whether f.Recipient has seen a message, and what happened on each phone and at
-// the webhook. It needs neither f.Records nor f.Positions.
-func (f *Facts) ExplainToUser(id int64) Story {
-	m := f.findTarget(id)
-	c := f.describeReceivers(m)
-	s := Story{Sight: f.Recipient.sightOf(m), Fate: c.fate}
-	s.Text, s.Advice = f.addUnfinishedErasure(m, f.describeSight(m, s.Sight)+"; "+c.text+".", c.advice)
-	return s
+// addStory adds to a verdict whether f.Recipient has seen the message, and what happened on each
+// phone and at the webhook.
+func (f *Facts) addStory(m *target, a Answer) Answer {
+	r, receivers := f.Recipient, f.describeReceivers(m)
+	a.Sight, a.Fate = r.sightOf(m), receivers.fate
+
+	// The verdict names the removal only if that has kept the message from a client.
+	if removal, _ := f.explainRemoval(m); m.evidence == wasStored && !strings.Contains(a.Text, removal) {
+		a.Text += " " + removal
+	}
+
+	sight := a.Sight.describe()
+	switch {
+	case r.CanNotify, r.HasEvents, r.findWakeUp(m) != nil:
+		a.add(asSentence(sight+"; "+receivers.text), receivers.advice)
+	case r.wasErasedAfter(m):
+		a.Text += asSentence(sight + "; the user was erased on " + FormatMoment(r.ErasedAt))
+	case r.IsBanned:
+		a.Text += asSentence(sight + "; at present, " + isBannedNow)
+	case a.Sight != SightRead || a.State != StateRead: // Otherwise the verdict has said it.
+		a.Text += asSentence(sight)
+	}
+	return a
 }
 
 // FormatMoment formats a time for a sentence.
@@ -122,33 +130,11 @@ func (r *Recipient) wasEnrolledAfter(m *target) bool {
 
 func (s Sight) isSeen() bool { return s == SightSeen || s == SightRead || s == SightArchived }
 
-func (f *Facts) describeSight(m *target, sight Sight) string {
-	text := map[Sight]string{
+func (s Sight) describe() string {
+	return map[Sight]string{
 		SightUnseen: "Not seen", SightDelivered: "Not seen, although a device has received it",
 		SightSeen: "Seen", SightRead: "Read", SightArchived: "Archived", SightUnknown: "Not known to have been seen",
-	}[sight]
-	switch {
-	case m.stored != nil:
-		return text
-	case f.Recipient.wasErasedAfter(m):
-		return text + ", and it is no longer stored"
-	}
-	return text + ", and it " + f.describeEnd(m)
-}
-
-// describeEnd says why a message is no longer stored.
-func (f *Facts) describeEnd(m *target) string {
-	switch d := f.findDeletion(m.id); {
-	case f.IsReplaced:
-		return "was replaced by a later version"
-	case d != nil:
-		return fmt.Sprintf("was deleted by %q", d.By)
-	case m.mayBeLost:
-		return "may have been lost by the store"
-	case f.Full:
-		return "has made room for newer messages"
-	}
-	return f.describeExpiry(m)
+	}[s]
 }
 
 // wasErasedAfter reports whether an erasure has deleted what was known about the user and m.

@@ -147,25 +147,5 @@ func (f *Facts) describeResult(m *target, w *WakeUp, id string) clause {
 	return c
 }
 
-// addInboxFacts completes the answer about a message of an inbox. In an inbox, a delivery does not
-// show that the user has seen the message.
-func (f *Facts) addInboxFacts(m *target, a Answer) Answer {
-	if f.Recipient != nil && m.isStored() {
-		story := f.ExplainToUser(m.id)
-		a.Text, a.Advice = story.Text, story.Advice
-		if a.Outcome == Unknown && f.WasShared != nil && f.WasShared(m.pushed) {
-			a.Text += " Another instance may have delivered it, whose connection records are not available."
-		}
-		if !m.isKnown() {
-			a.Text += " This assumes that the ID belongs to this key."
-		}
-		return a
-	}
-	if slices.Contains(f.Omitted, m.firstID()) {
-		a.Text += asSentence("phones have left it out, because " + burstCause)
-	}
-	return a
-}
-
 // asSentence turns a clause into a sentence that can be appended to a text.
 func asSentence(clause string) string { return " " + strings.ToUpper(clause[:1]) + clause[1:] + "." }

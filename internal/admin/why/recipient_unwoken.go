@@ -17,7 +17,7 @@ func (f *Facts) describeUnwoken(m *target) clause {
 		nothing = "the backend got no wake-up"
 	}
 	if r.wasErasedAfter(m) {
-		return clause{fate: FateUnknown, text: "it is not known whether a phone was notified, because the user was erased on " + FormatMoment(r.ErasedAt)}
+		return clause{fate: FateUnknown, text: "it is not known whether a notification was sent, because the user was erased on " + FormatMoment(r.ErasedAt)}
 	}
 	if c := f.findCause(m); c.fate != "" {
 		return c.after(nothing + ", because ")
@@ -116,13 +116,16 @@ func (p *Position) hadReached(id int64, before time.Time) bool {
 	return p.ID >= id && !p.Time.IsZero() && p.Time.Before(before)
 }
 
-const noLongerNeeded = "the message needs no notification"
+const (
+	noLongerNeeded = "the message needs no notification"
+	isBannedNow    = "the user is banned or signed out everywhere"
+)
 
 // findObstacle returns what would keep m from notifying the recipient now, or "".
 func (f *Facts) findObstacle(m *target) string {
 	switch r, id := f.Recipient, m.firstID(); {
 	case r.IsBanned:
-		return "the user is banned or signed out everywhere"
+		return isBannedNow
 	case r.Marks.MuteEnd() >= id:
 		return "the user has muted the key"
 	case !r.IsMember:

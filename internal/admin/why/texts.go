@@ -53,6 +53,7 @@ var causes = map[string]cause{
 	records.TokenWithdrawn:     refusalCause("its token was signed with a key that has been withdrawn", adviceNewToken),
 	records.KeySetUnavailable:  refusalCause("the keys of the identity provider were not available", `Run "gopush top" to see the cause, and check jwt.jwks_url.`),
 	records.NamespaceRefused:   refusalCause("the key's namespace did not allow the subscription", "Check the setting subscribe of the key's namespace, and whether the client has the user or token that it requires."),
+	records.OtherKeyRefused:    refusalCause("another key of its request was refused", "Ask about the other keys of the client. The log names the refused one."),
 	records.UserRevoked:        refusalCause("the tokens of its user had been revoked", "To let the user in again, issue a new token. A JWT needs the claim iat, with a time after the revocation."),
 	records.BackendRefused:     refusalCause("the backend refused it in a hook", "Look for the reason in the backend's handler for the hook."),
 	records.BackendFailed:      refusalCause("the backend did not answer a hook correctly", "Check that the backend is running and reachable. The node's log names the cause."),
@@ -72,6 +73,10 @@ func refusalCause(text, refusalAdvice string) cause { return cause{text, text, r
 func findCause(r *records.Record) cause {
 	if r.ClosedBy != nil {
 		return disconnectCause(r.ClosedBy)
+	}
+	if r.Reason == records.OtherOwner {
+		return refusalCause(fmt.Sprintf("it came from user %q, and the key belongs to another user", r.User),
+			"Spell the user's ID in the same way in the token and in the key.")
 	}
 	reason := r.Reason
 	if wasKilled(r) {

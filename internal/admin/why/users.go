@@ -49,7 +49,7 @@ func (k *clientSet) addOwners(f *Facts, connections []*records.Record, ownerOf f
 		}
 	}
 	if f.User != "" {
-		k.keepRefusalsOf(f.User)
+		k.keepRefusalsOfUser(f)
 	}
 }
 
@@ -77,14 +77,24 @@ func (k *clientSet) addAnonymousReads(reads []records.Read) {
 	}
 }
 
-// keepRefusalsOf removes the refused connection attempts that neither name the user nor resemble
-// the user's connections. k must have no client other than that user.
-func (k *clientSet) keepRefusalsOf(user string) {
+// keepRefusalsOfUser removes the refused attempts that neither name f.User, nor resemble the user's
+// connections, nor were made on the user's own key. Without connections to compare them with, they
+// remain as possible causes. k must have no client other than that user.
+func (k *clientSet) keepRefusalsOfUser(f *Facts) {
 	isUnrelated := func(r *records.Record) bool {
-		return r.User != user && (len(k.all) == 0 || !k.all[0].resembles(r))
+		isOnOwnKey := f.User == f.Owner && !r.IsKeyUncertain
+		return r.User != f.User && !isOnOwnKey && (len(k.all) == 0 || !k.all[0].resembles(r))
+	}
+	if len(k.all) > 0 && !k.all[0].isUnrecorded() {
+		k.refusedWithoutKey = slices.DeleteFunc(k.refusedWithoutKey, isUnrelated)
+	}
+
+	for _, r := range k.refused {
+		if isUnrelated(r) {
+			k.refusedWithoutUser = append(k.refusedWithoutUser, r)
+		}
 	}
 	k.refused = slices.DeleteFunc(k.refused, isUnrelated)
-	k.refusedWithoutKey = slices.DeleteFunc(k.refusedWithoutKey, isUnrelated)
 }
 
 // recordOfRead describes a read of the history as a connection that lasted no time.

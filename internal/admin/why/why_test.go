@@ -348,7 +348,7 @@ func BenchmarkExplainAll(b *testing.B) {
 		}))
 	}
 	for b.Loop() {
-		f.ExplainAll()
+		f.ExplainAll(f.StoredIDs())
 	}
 }
 

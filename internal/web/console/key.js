@@ -4,7 +4,7 @@ import {drawFoot, empty, h, panel, refill, table, userLink} from "./dom.js";
 import {findUsersByName, get, isKnownUser, keyPath} from "./api.js";
 import {nameOf, withNames} from "./names.js";
 import {ask} from "./ask.js";
-import {ago, capital, count, duration, many, now, quoted, speaks, time, timeOfID, trim, when, apart, why as whyEnded} from "./words.js";
+import {ago, capital, compareIDs, count, duration, many, now, quoted, speaks, time, timeOfID, trim, when, apart, why as whyEnded} from "./words.js";
 import {link, me} from "./state.js";
 import {scheduledPanel} from "./scheduled.js";
 import {timeline} from "./timeline.js";
@@ -37,7 +37,7 @@ export async function key({name, query, signal, show}) {
     maybe(get(keyPath(name, "/receipts"), {user, limit: shownReceipts}, signal)), maybe(get(keyPath(name, "/webpush"), {user, limit: shownReceipts}, signal)),
     maybe(get("/v1/connections", {key: name, user, sort: "connected", limit: 1000}, signal))]); // for the names of the users
   const payloads = new Map((stored.messages ?? []).map(m => [m.id, m]));
-  const messages = why.messages ?? (stored.messages ?? []).map(m => ({id: m.id, outcome: ""}));
+  const messages = why.messages?.concat(why.gone ?? []).sort((a, b) => compareIDs(b.id, a.id)) ?? (stored.messages ?? []).map(m => ({id: m.id, outcome: ""}));
   const connections = past.connections ?? [];
   const isUnused = !info.last && !info.subscribers && !connections.length; // perhaps it is a typing error: the answer about any message names similar keys
   const similar = isUnused ? (await maybe(get("/v1/why", {key: name, id: `${Math.floor(now())}-0`}, signal))).similar ?? [] : [];
@@ -59,7 +59,7 @@ export async function key({name, query, signal, show}) {
   refill(list, messages.map(m => {
     const [words, css] = m.receipt === "sent" ? ["sent", "warn"] : states[m.receipt] ?? outcomes[m.outcome] ?? [m.outcome, ""];
     return h("li", {"data-id": m.id}, h("button", {type: "button", onclick: () => { choose(m.id); if (innerWidth < 900) answer.scrollIntoView({behavior: "smooth"}); }},
-      h("span", {class: "text"}, senderOf(payloads.get(m.id)), eventOf(payloads.get(m.id)), preview(payloads.get(m.id)) ?? m.id), h("time", {}, when(timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
+      h("span", {class: "text"}, senderOf(payloads.get(m.id)), eventOf(payloads.get(m.id)), preview(payloads.get(m.id)) ?? m.id), h("time", {}, when(time(m.time) ?? timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
   }));
   const wanted = query.get("id") ?? messages[0]?.id;
   if (wanted) tell(wanted);
@@ -73,7 +73,7 @@ export async function key({name, query, signal, show}) {
     h("div", {class: "split"},
       h("div", {class: "stack"},
         h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || [...connections, ...receipts.receipts ?? []].some(c => c.user) ? askForUser(name, user) : null, list,
-          h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, was replaced, or has expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
+          h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, was replaced, or may have expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
         scheduledPanel(why),
         groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),

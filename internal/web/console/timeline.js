@@ -2,14 +2,14 @@
 
 import {h} from "./dom.js";
 import {nameOf} from "./names.js";
-import {clock, compareIDs, timeOfID} from "./words.js";
+import {clock, compareIDs, time, timeOfID} from "./words.js";
 
 const maxLanes = 8;
 const maxTicks = () => innerWidth < 1300 ? 4 : 8;
 
 // lanesOf returns the connections that matter for a message, the oldest first, and when the first of them had it.
-function lanesOf({id, outcome}, connections) {
-  const pushed = timeOfID(id), lanes = [], isDelivered = outcome === "delivered" || outcome === "late";
+function lanesOf({id, time: at, outcome}, connections) {
+  const pushed = time(at) ?? timeOfID(id), lanes = [], isDelivered = outcome === "delivered" || outcome === "late";
   const wasKept = isDelivered || outcome === "waiting" || outcome === "unconfirmed";
   let arrived = null, before = null;
   for (const c of [...connections].sort((a, b) => Date.parse(a.connected) - Date.parse(b.connected))) {
@@ -38,7 +38,7 @@ function lanesOf({id, outcome}, connections) {
 export function timeline(why, connections, until) {
   const {lanes, arrived} = lanesOf(why, connections);
   if (!lanes.length) return null;
-  const pushed = timeOfID(why.id), end = arrived ?? until, start = lanes[0].to !== null && lanes[0].to < pushed && pushed - lanes[0].to < 2 * (end - pushed) ? lanes[0].to : pushed;
+  const pushed = time(why.time) ?? timeOfID(why.id), end = arrived ?? until, start = lanes[0].to !== null && lanes[0].to < pushed && pushed - lanes[0].to < 2 * (end - pushed) ? lanes[0].to : pushed;
   const length = Math.max(end - start, 10_000), from = start - length * 0.14, to = Math.min(until, start + length * 1.14);
   const part = ms => Math.min(100, Math.max(0, (ms - from) / (to - from) * 100)), x = ms => `${part(ms).toFixed(2)}%`;
   const step = [1e3, 2e3, 5e3, 15e3, 3e4, 6e4, 12e4, 3e5, 6e5, 18e5, 36e5, 72e5, 216e5, 864e5].find(v => (to - from) / v <= maxTicks()) ?? 7 * 864e5;

@@ -1763,6 +1763,8 @@ export interface components {
         Explanation: {
             key: string;
             id: components["schemas"]["MessageID"];
+            /** Format: date-time */
+            time?: string;
             outcome: string;
             text: string;
             do?: string;
@@ -1779,6 +1781,7 @@ export interface components {
             key: string;
             messages: components["schemas"]["Outcome"][];
             more?: boolean;
+            gone?: components["schemas"]["Outcome"][];
             note?: string;
             unused?: boolean;
             stream?: string;
@@ -1790,6 +1793,8 @@ export interface components {
         };
         Outcome: {
             id: components["schemas"]["MessageID"];
+            /** Format: date-time */
+            time?: string;
             outcome: string;
             receipt?: string;
             text: string;
@@ -1843,6 +1848,7 @@ export interface components {
             time: string;
             name?: string;
             title?: string;
+            outcome?: string;
             /** @description How far the user has got with the message, such as unseen or read. */
             sight?: string;
             /** @description What has become of its notification, such as sent or muted. */
