@@ -59,6 +59,7 @@ func TestInvisibleOrMistypedCharactersAreReported(t *testing.T) {
 	}{
 		"a file in Latin-1":              {file("config", "loops = 1\nnode = \"b\xfcro\""), nil, ": line 2, column 10: not UTF-8; save the text as UTF-8"},
 		"a file with typographic quotes": {file("config", "node = “büro”"), nil, `line 1: “ is no quotation mark here; type "`},
+		"API keys with CR alone":         {file("api-keys-file", "# backends\rweb:secret-of-web\r"), nil, ":1: lines must end with LF or CR LF"},
 		"a file as YAML":                 {file("config", "node: a"), nil, "line 1: expected '.' or '=', but got ':' instead; a line is name = value"},
 		"a file with a no-break space":   {file("config", "\tnode\u00a0= 'a'"), nil, "line 1: it has an invisible character, U+00A0 (no-break space)"},
 	} {
