@@ -29,7 +29,7 @@ func TestSystemdIsNotified(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v, want %q", err, want)
 		}
-		lines := strings.Split(string(datagram[:size]), "\n")
+		lines := strings.Split(strings.TrimSuffix(string(datagram[:size]), "\n"), "\n")
 		if len(lines) != len(want) {
 			t.Fatalf("systemd receives %q, want %q", lines, want)
 		}
