@@ -28,8 +28,7 @@ type command struct {
 	SubRefresh    *subRefreshRequest `json:"sub_refresh"`
 
 	// IsBrief asks for a history or an inbox without the contents of its messages, which a client
-	// already has after a reconnect. This addition to the protocol is outside the data of an rpc,
-	// because older nodes refuse unknown members there, and ignore them here.
+	// already has after a reconnect. This addition to the protocol is outside the data of an rpc.
 	IsBrief bool `json:"gopush_brief"`
 	// IsResume marks a history command with which the JavaScript package resumes a key to which it
 	// is subscribed already. The namespace's setting "recovery" then applies, as to a subscription.

@@ -46,18 +46,6 @@ func (f expiryFormat) Append(dst []byte, key string, m *message.Message) []byte 
 	return f.endJSONPush(push, len(dst), m)
 }
 
-var _ gateway.ReplayEncoding = expiryFormat{}
-
-// ForReplay implements gateway.ReplayEncoding. A missed message gets no expiry, as in the answer to
-// a subscription. Packages before 0.8.0 would otherwise take it for a new one, and not ask whether
-// the user has read or archived it elsewhere.
-func (f expiryFormat) ForReplay() gateway.Encoding {
-	if f.readsStreams {
-		return partFormat{format: f.format}
-	}
-	return f.format
-}
-
 // parseInboxCall parses and checks the data of an rpc. The key is a field of the request.
 func parseInboxCall(s gateway.Session, cmd *command, request interface{ Check() error }, key *string) error {
 	d := json.NewDecoder(bytes.NewReader(cmd.RPC.Data))
