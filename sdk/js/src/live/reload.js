@@ -1,5 +1,4 @@
-// Many apps set up their widgets only once, when the page loads. With the attribute "reload", a
-// region asks for the page to be loaded again instead of showing elements that do not work.
+// A region asks for the page to be loaded again instead of showing elements that may not work.
 
 import { findAll, idOf, navigationTiming, readNote, withoutFragment, writeNote } from "./dom.js";
 import { authorOf, findFields, hasUnsentChanges } from "./drafts.js";
@@ -14,6 +13,8 @@ const maxAbsence = 600_000;
 
 /** A reload removes a flash message, so the user gets this time to read it. */
 const readingTime = 10_000;
+/** If a part grows by more pixels while it scrolls, a script has loaded further rows into it. */
+const maxGrowth = 200;
 
 /**
  * What a page passes on to its reload. Times are those of Date.now, except for signalAt.
@@ -28,7 +29,7 @@ const readingTime = 10_000;
 
 /** Reloader decides whether a page may be loaded again, and does that. */
 export class Reloader {
-  /** The user has clicked or typed in the page. */
+  /** The user has clicked or typed in the page, or has scrolled to rows that a reload would drop. */
   isTouched = false;
 
   /** @type {number[]} */
@@ -36,6 +37,8 @@ export class Reloader {
   #presentAt = Date.now();
   #signalAt = 0;
   #handledSignalAt = 0;
+  /** @type {WeakMap<Element, number>} the height of each part when it first scrolled */
+  #heights = new WeakMap();
   /** A browser restores fields when the user returns to a page, or reloads it. */
   #mayHaveRestored = navigationTiming()?.type !== "navigate";
 
@@ -50,13 +53,22 @@ export class Reloader {
     if (note) writeNote(reloadKey, undefined);
     if (note && isReloaded && note.url === withoutFragment(location.href)) this.#resume(note);
 
-    for (const type of ["click", "input", "dragend"]) {
-      addEventListener(type, (event) => (this.isTouched ||= event.isTrusted), true);
+    for (const type of ["click", "keydown", "input", "dragend"]) {
+      addEventListener(type, (event) => (this.isTouched ||= isUse(event)), true);
     }
+    addEventListener("scroll", ({ target }) => this.#noteScrolling(target), true);
     const notePresence = () => (this.#presentAt = Date.now());
     for (const type of ["pointermove", "pointerdown", "keydown", "wheel", "visibilitychange"]) {
       addEventListener(type, notePresence, { capture: true, passive: true });
     }
+  }
+
+  /** @param {EventTarget | null} target */
+  #noteScrolling(target) {
+    const part = target instanceof Element ? target : document.documentElement;
+    const height = this.#heights.get(part) ?? part.scrollHeight;
+    this.#heights.set(part, height);
+    this.isTouched ||= part.scrollHeight > height + maxGrowth;
   }
 
   /** @param {ReloadNote} note */
@@ -94,7 +106,7 @@ export class Reloader {
 
   /** Returns why a reload would disturb the user, or "" if it would not. */
   findObstacle() {
-    if (this.isTouched || hasUnsentChanges(document.body)) return "the user has clicked or typed";
+    if (this.isTouched || hasUnsentChanges(document.body)) return "the user has used the page";
     if (this.#mayHaveRestored && findFields(document.body).some(authorOf))
       return "the browser may have restored a draft";
     if (Date.now() - this.#presentAt > maxAbsence) return "the user seems to be absent";
@@ -106,7 +118,8 @@ export class Reloader {
     if (dialogs.some((dialog) => dialog.getClientRects().length > 0)) return "a dialog is open";
 
     const media = [...document.querySelectorAll("audio"), ...document.querySelectorAll("video")];
-    return media.some(({ paused, ended }) => !paused && !ended) ? "media is playing" : "";
+    const isPlaying = media.some((one) => (!one.paused || one.currentTime > 0) && !one.ended);
+    return isPlaying ? "media is playing" : "";
   }
 
   /** The time until the page may be loaded again. */
@@ -143,6 +156,14 @@ export class Reloader {
     return true;
   }
 }
+
+/**
+ * A key with a modifier does not count, because it may only switch to another window.
+ * @param {Event} event
+ */
+const isUse = (event) =>
+  event.isTrusted &&
+  !(event instanceof KeyboardEvent && (event.altKey || event.ctrlKey || event.metaKey));
 
 /**
  * @param {Element} element
