@@ -99,12 +99,23 @@ func TestLiveReloadDisturbsNoUser(t *testing.T) {
 	const advice = problem + " Reload it to use them."
 
 	forEachCase(t, map[string]obstacle{
-		"click":     {func(p *tab) { p.click("Link") }, "clicked or typed", advice},
-		"draft":     {func(p *tab) { p.fill("input", "draft") }, "clicked or typed", problem},
-		"selection": {run(`getSelection().selectAllChildren($("p"))`), "selected", advice},
-		"dialog":    {run(`$("dialog").showModal()`), "dialog", advice},
-		"media":     {run(`void Object.defineProperty($("audio"), "paused", { value: false })`), "playing", advice},
-		"absence":   {run(`{ const { now } = Date; Date.now = () => now() + 601_000 }`), "absent", advice},
+		"click":    {func(p *tab) { p.click("Link") }, "has used", advice},
+		"keyboard": {func(p *tab) { p.press("Tab") }, "has used", advice},
+		"loaded rows": {func(p *tab) {
+			for range 2 {
+				p.evaluate(`new Promise((resolve) => {
+					document.body.insertAdjacentHTML("beforeend", '<hr style="height: 2000px">');
+					addEventListener("scroll", () => resolve(), { once: true });
+					scrollBy(0, 500);
+				})`)
+			}
+		}, "has used", advice},
+		"paused media": {run(`void Object.defineProperty($("audio"), "currentTime", { value: 1 })`), "playing", advice},
+		"draft":        {func(p *tab) { p.fill("input", "draft") }, "has used", problem},
+		"selection":    {run(`getSelection().selectAllChildren($("p"))`), "selected", advice},
+		"dialog":       {run(`$("dialog").showModal()`), "dialog", advice},
+		"media":        {run(`void Object.defineProperty($("audio"), "paused", { value: false })`), "playing", advice},
+		"absence":      {run(`{ const { now } = Date; Date.now = () => now() + 601_000 }`), "absent", advice},
 		"restored draft": {func(p *tab) {
 			p.evaluate(`window.isOld = true; setTimeout(() => location.reload())`)
 			p.await(`!window.isOld && $("#live").shadowRoot`)
@@ -170,7 +181,7 @@ func TestLiveNoticeSaysThatAScriptsTextIsLost(t *testing.T) {
 		p := s.open(b)
 		p.click("Select")
 		s.change(">0 of 5", ">0 of 4")
-		p.awaitStale("scripts", "replaced that of a script in <span>")
+		p.awaitStale("scripts", "<span> needs its script")
 	})
 }
 

@@ -44,6 +44,7 @@ type liveSite struct {
 type liveBackend struct {
 	// In the body, TOKEN stands for a token for liveKey, and TOKEN(a,b) for one with other keys.
 	head, body  string
+	tag         string        // replaces the tag that loads the module
 	claims      jwt.MapClaims // replace the usual claims
 	secret      string
 	header      http.Header
@@ -130,7 +131,7 @@ func (s *liveSite) forward(w http.ResponseWriter, r *http.Request) {
 
 func (s *liveSite) servePage(w http.ResponseWriter, r *http.Request, b liveBackend) {
 	page := `<!doctype html><html lang="en"><head><link rel="icon" href="data:,"><script nonce="n" src="/test/probe.js"></script>` +
-		`<script nonce="n" type="module" src="/gopush/live.js"></script>` + b.head +
+		cmp.Or(b.tag, `<script nonce="n" type="module" src="/gopush/live.js"></script>`) + b.head +
 		`</head><body hx-boost="true" hx-boost:inherited="true"><a href="/other">Other</a>` + b.withTokens(b.body)
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	for name := range b.header {

@@ -368,3 +368,25 @@ func respondAsStream(html string) http.HandlerFunc {
 		io.WriteString(w, html)
 	}
 }
+
+// htmx reads handlers and triggers only when it sets an element up. Doing that again for any other
+// change would repeat the trigger "load".
+func TestLiveRefreshChangesTheHandlersOfHtmx(t *testing.T) {
+	forEachCase(t, htmxVersions(), func(t *testing.T, b *browser, library string) {
+		const content = `<button hx-on:click="window.shipped = 'first'">Ship</button>` +
+			`<i hx-get="/other" hx-swap="none" hx-trigger="first"></i><b hx-get="/other?first" hx-swap="none" hx-trigger="load"></b>`
+		const countRequests = `<script>senders = [];
+			for (const type of ["htmx:beforeRequest", "htmx:before:request"]) addEventListener(type, ({ target }) => senders.push(target.localName))</script>`
+		s := startLiveSite(t, liveBackend{head: library + countRequests, body: region("", firstState+content)})
+		p := s.open(b)
+		p.await(`senders.includes("b") && ` + hasSettled)
+		s.change("first", "second")
+		p.awaitLiveText("p", "second")
+
+		p.click("Ship")
+		p.expectValue("shipped", "second")
+		p.evaluate(`void $("i").dispatchEvent(new Event("second"))`)
+		p.await(`senders.includes("i")`)
+		p.expectValue(`String(senders)`, "b,i")
+	})
+}

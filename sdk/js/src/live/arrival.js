@@ -1,4 +1,4 @@
-import { inertDocument, remove } from "./dom.js";
+import { hasInOrder, inertDocument, remove } from "./dom.js";
 import { lookSame } from "./identity.js";
 import { findSentForm, keepRefusal, mayBeRefused } from "./refusal.js";
 
@@ -48,7 +48,7 @@ export class Arrival {
 
     // The data can explain other texts and further elements, but hardly a part that is missing.
     const isSameForm = hasForm || !findSentForm(baseline.root, this.#sent);
-    return hasDataChanged && isSameForm && hasAllElements(fresh, shown);
+    return hasDataChanged && isSameForm && hasInOrder(listTags(fresh), listTags(shown));
   }
 
   /** @param {Element} region */
@@ -60,16 +60,5 @@ export class Arrival {
   }
 }
 
-/**
- * Reports whether an element has the tags of another one, in their order.
- * @param {Element} whole
- * @param {Element} part
- */
-function hasAllElements(whole, part) {
-  const wanted = part.querySelectorAll("*");
-  let found = 0;
-  for (const { tagName } of whole.querySelectorAll("*")) {
-    if (tagName === wanted[found]?.tagName) found++;
-  }
-  return found === wanted.length;
-}
+/** @type {(element: Element) => string[]} */
+const listTags = (element) => [...element.querySelectorAll("*")].map(({ tagName }) => tagName);

@@ -25,22 +25,12 @@ export class Moves {
    * @param {Node} node
    */
   baseOf(node) {
-    const pair = this.#pairWithID(node);
-    if (!pair) return undefined;
+    const [old, next] = [0, 1].map((side) => this.#findUnique(side, node));
+    if (!old || !next) return undefined;
 
     // The answer must not change when the morph has moved the base.
-    const [old, next] = pair;
     if (!this.#found.has(next)) this.#found.set(next, this.#mayMove(old, next) ? old : undefined);
     return this.#found.get(next);
-  }
-
-  /**
-   * @param {Node} node
-   * @returns {[old: Element, next: Element] | undefined}
-   */
-  #pairWithID(node) {
-    const [old, next] = [0, 1].map((side) => this.#findUnique(side, node));
-    return old && next ? [old, next] : undefined;
   }
 
   /**

@@ -6,6 +6,7 @@ import { Baseline } from "./baseline.js";
 import {
   decodeHTML,
   findAll,
+  hasInOrder,
   idOf,
   inertDocument,
   isElement,
@@ -35,7 +36,7 @@ const navigationAccepts = [
  */
 export function mayBeChangedByScripts(element) {
   const scripts = [...document.scripts].filter(({ type }) => /^$|module|javascript/.test(type));
-  const own = scripts.findIndex(({ src }) => /\/live\b[^/]*\.js/.test(src));
+  const own = scripts.findIndex(({ src }) => /\/live\b(?!-recorder)[^/]*\.js/.test(src));
   const hasRun = scripts.some((script, i) => {
     const isDeferred = script.type === "module" || (script.defer && script.src);
     if (isDeferred) return i < own;
@@ -132,9 +133,7 @@ function findOnlyAdditions(live, copy, rendering) {
     const own = node.nodeValue?.trim() ?? (progress || idOf(node));
     return [own, ...[...node.childNodes].flatMap(listParts)].filter(Boolean);
   };
-  const wanted = listParts(rendering);
-  const found = listParts(copy).reduce((count, part) => count + Number(part === wanted[count]), 0);
-  if (found < wanted.length) return undefined;
+  if (!hasInOrder(listParts(copy), listParts(rendering))) return undefined;
 
   const trial = new Baseline(live, rendering);
   const additions = findAll(trial.root, "*").flatMap((base) => {

@@ -243,6 +243,14 @@ export const cases = {
     render(page("123"));
     expect([order("ol"), notices()], "1r2m3,");
   },
+  "row for a reply that a script has taken from a hidden table"() {
+    const page = (ids) => `<table><tbody id="list">${list(ids, (id) => `<tr id="c-${id}"><td>${id}</td></tr>`)}</tbody></table>` +
+      `<table hidden><tbody><tr id="reply"><td><textarea></textarea></td></tr></tbody></table>`;
+    start(page("1"));
+    $("#c-1").after($("#reply"));
+    render(page("21"));
+    expect(all("#list tr").map(({ id }) => id), "c-2,c-1,reply");
+  },
   "card that a script has dropped"() {
     const board = (columns) => list(columns.split("/"), (cards, i) => `<ul id="${"pq"[i]}">${list(cards, (x) => `<li id="${x}">${x}</li>`)}</ul>`);
     for (const rendered of ["ab/c", "a/bc", "a/cb"]) {
@@ -302,7 +310,12 @@ export const cases = {
   "component of Livewire"() {
     start(`<div wire:id="a">1</div>`);
     render(`<div wire:id="b">2</div>`);
-    expect(root.innerHTML, `<div wire:id="a">1</div>`);
+    expect([root.innerHTML, notices()], [`<div wire:id="a">1</div>`, "partial"]);
+    render(`<div wire:id="c">1</div>`);
+    expect(notices(), "");
+    $("div").textContent = 3; // The user has acted in the component.
+    render(`<div wire:id="d">3</div>`);
+    expect(notices(), "");
   },
 
   // Has the user just sent a form?

@@ -185,6 +185,14 @@ export const cases = {
     expect([$("dialog").matches(":modal"), $("details").open, $("p").attributes.length], "false,false,0");
   },
 
+  ...table("form that a script has removed, whose link gets", { "a new time": ["since", 0], "another record": ["id", 1] }, (name, want) => {
+    const page = (n) => `<form id="fallback"><a href="/?${name}=${n}">Newer</a></form>`;
+    start(page(1));
+    $("form").remove();
+    render(page(2));
+    expect(all("form").length, want);
+  }),
+
   "tokens of new rows"() {
     const row = (n) => `<li id="row-${n}">${hidden("csrf", "t" + n)}</li>`;
     start(row(1));

@@ -179,6 +179,19 @@ export const cases = {
     expect([$("audio").getAttribute("src"), $("audio").title], [want, 2]);
   }),
 
+  ...table("playing file with", {
+    "a new signature": ["id=1&Expires=1700000000&Signature=a", "id=1&Expires=1700000060&Signature=b", ""],
+    "another ID": ["id=1", "id=2", "partial"],
+    "another name and a new signature": ["file=a&sig=a", "file=b&sig=b", "partial"],
+    "another version": ["v=1", "v=2", "partial"],
+  }, (first, second, want) => {
+    const page = (query) => `<audio preload="none" src="/play?${query}"></audio>`;
+    start(page(first));
+    Object.defineProperty($("audio"), "currentTime", { value: 1 });
+    render(page(second));
+    expect([$("audio").getAttribute("src"), notices()], ["/play?" + first, want]);
+  }),
+
   ...table("moved row keeps", {
     "its focus": [() => $("#b input").focus(), () => document.activeElement.parentNode.id, "b"],
     "its position downwards": [() => ($("#b pre").scrollTop = 20), () => $("#b pre").scrollTop, 20],
