@@ -20,7 +20,7 @@ self.addEventListener("push", (event) => {
     renotify: true,
     data: { key, id, url: ownURL(url) },
   };
-  event.waitUntil(self.registration.showNotification(title, options));
+  event.waitUntil(replaceNotification(title, options));
 });
 
 self.addEventListener("notificationclick", (event) => {
@@ -28,6 +28,13 @@ self.addEventListener("notificationclick", (event) => {
   event.notification.close();
   event.waitUntil(showPage(event.notification.data.url));
 });
+
+/** On iOS, a notification does not replace one with the same tag by itself. */
+async function replaceNotification(title, options) {
+  const previous = await self.registration.getNotifications({ tag: options.tag });
+  for (const notification of previous) notification.close();
+  await self.registration.showNotification(title, options);
+}
 
 /** Returns the absolute URL, unless it leads to another site. Clients may have written the URL. */
 function ownURL(url) {

@@ -11,10 +11,13 @@ import (
 )
 
 // pushEventShim lets a page deliver a push event to the service worker, and answers with the
-// notification that the worker shows.
+// notification that the worker shows. As on iOS, the worker must first close an earlier one.
 const pushEventShim = `
 self.addEventListener("message", ({ data, source }) => {
-  self.registration.showNotification = async (title, { body, tag }) => source.postMessage([title, body, tag].join("|"));
+  let closed;
+  self.registration.getNotifications = async ({ tag }) => [{ close: () => (closed = tag) }];
+  self.registration.showNotification = async (title, { body, tag }) =>
+    source.postMessage(closed === tag ? [title, body, tag].join("|") : "a second notification");
   const event = new PushEvent("push", { data });
   event.waitUntil = () => {};
   self.dispatchEvent(event);
@@ -44,7 +47,7 @@ func TestDocsWebPush(t *testing.T) {
 			return "done";
 		})()`, subscription.JSON(), testkit.DocsBlock(t, "docs/features/webpush.md", "js page"), quoteJS(n.PublicURL("")), quoteJS(n.RegisterToken("inbox:42", `{"user":"42"}`))))
 
-		n.PushID("inbox:42", `{"title":"Ann","text":"Hello"}`, "?wake_after=1")
+		n.PushID("inbox:42", `{"title":"Ann","body":"Hello"}`, "?wake_after=1")
 		got := p.evaluate(fmt.Sprintf(`new Promise(async (resolve) => {
 			navigator.serviceWorker.onmessage = (event) => resolve(event.data);
 			(await navigator.serviceWorker.ready).active.postMessage(%s);
