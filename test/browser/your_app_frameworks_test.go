@@ -25,12 +25,13 @@ type framework struct {
 	need    func(t *testing.T)
 	write   func(a *yourApp, page string)
 	command string
+	check   func(v *visitor) // covers what only this framework has, and may be nil
 }
 
 // These patterns find the name and value of a form's CSRF token, and the token of the layout.
 const (
 	csrfField   = `type="hidden" name="(\w+)" value="([^"]+)"`
-	layoutToken = `<gopush-live id="app" token="([^"]+)"`
+	layoutToken = `<gopush-live id="live-page" token="([^"]+)"`
 )
 
 const phpCommand = "PHP_CLI_SERVER_WORKERS=4 exec php -d session.save_path=sessions -S 127.0.0.1:$PORT index.php"
@@ -59,6 +60,12 @@ func frameworks() map[string]framework {
 			command: `export DJANGO_SETTINGS_MODULE=settings
 				/usr/bin/python3 -m django migrate
 				exec /usr/bin/python3 -m django runserver --noreload $PORT`,
+			check: func(v *visitor) {
+				v.find(v.get("/async"), layoutToken)
+				before := v.lastSignal()
+				v.get("/cancel")
+				v.awaitSignal("a write whose user has left", before)
+			},
 		},
 		"rails": {
 			need: func(t *testing.T) {
@@ -68,10 +75,16 @@ func frameworks() map[string]framework {
 				}
 			},
 			write: func(a *yourApp, page string) {
-				a.write("guide.rb", a.blocks(page, "ruby live.rb", "ruby signal", "ruby session", "ruby bell"))
+				a.write("guide.rb", a.blocks(page, "ruby live.rb", "ruby signal", "ruby user", "ruby session", "ruby bell"))
+				a.write("public/static/live-recorder.js", a.read("static/live-recorder.js"))
 				a.write("app/views/layouts/application.html.erb", a.layout(page, "erb"))
 			},
 			command: "exec puma --bind tcp://127.0.0.1:$PORT",
+			check: func(v *visitor) {
+				before := v.lastSignal()
+				v.send("POST", "/api", nil)
+				v.awaitSignal("a write through the API", before)
+			},
 		},
 		"laravel": {
 			need: func(t *testing.T) {
@@ -85,6 +98,7 @@ func frameworks() map[string]framework {
 				a.write("views/layout.blade.php", a.layout(page, "blade"))
 			},
 			command: phpCommand,
+			check:   (*visitor).checkLivewire,
 		},
 		"php": {
 			need: needPHP,
@@ -92,7 +106,6 @@ func frameworks() map[string]framework {
 				a.save(page, "php live.php")
 				a.writePHP(page, "start", "csrf", "token", "notify")
 				a.write("layout.php", a.layout(page, "php"))
-				a.saveRecorder()
 			},
 			command: phpCommand,
 		},
@@ -124,6 +137,7 @@ func TestYourAppInEachFramework(t *testing.T) {
 				}
 				a.write("comments.txt", "")
 				a.write("bell.html", strings.ReplaceAll(a.block(yourAppPage, "html bell"), "{{ push_public_url }}", a.publicURL))
+				a.download("static/live-recorder.js")
 				f.write(a, "docs/frameworks/"+name+".md")
 				a.startBackend("mkdir sessions\n" + f.command)
 
@@ -133,6 +147,10 @@ func TestYourAppInEachFramework(t *testing.T) {
 				ben.checkUser("43")
 				ben.checkRefreshKeepsSession()
 				ben.checkWhatSignals()
+				ben.checkRefreshSavesCredentials()
+				if f.check != nil {
+					f.check(ben)
+				}
 				a.checkPages(b, ben)
 				ben.checkHangingNode()
 
@@ -266,6 +284,34 @@ func (v *visitor) checkRefreshKeepsSession() {
 	}
 }
 
+// checkRefreshSavesCredentials checks that a refresh signs nobody out if it replaces a credential
+// or the session's ID.
+func (v *visitor) checkRefreshSavesCredentials() {
+	v.find(v.get("/rotate", "Gopush-Refresh", "1"), "^1$")
+	v.find(v.get("/rotate"), "^2$")
+	v.get("/new-id", "Gopush-Refresh", "1")
+	v.checkUser("43")
+}
+
+// checkLivewire checks that an action of Livewire causes a signal, and that a poll does not.
+func (v *visitor) checkLivewire() {
+	csrf := v.find(v.get("/?form=1"), csrfField)
+	call := func(field, method string) {
+		v.find(v.send("POST", "/like", url.Values{csrf[0]: {csrf[1]}, field: {method}}, "X-Livewire", "1"), "^ok$")
+	}
+	const method = "components[0][calls][0][method]"
+
+	before := v.lastSignal()
+	call("components[0][snapshot]", "{}")
+	call(method, "$refresh")
+	v.get("/")
+	if v.lastSignal() != before {
+		v.t.Error("a poll of Livewire causes a signal")
+	}
+	call(method, "save")
+	v.awaitSignal("an action of Livewire", before)
+}
+
 // checkWhatSignals checks that only successful writes cause a signal, and only after their commit.
 func (v *visitor) checkWhatSignals() {
 	before := v.lastSignal()
@@ -357,14 +403,18 @@ func (a *yourApp) checkPages(b *browser, ben *visitor) {
 	ben.comment("three")
 	p.awaitList("li", "one", "two", "three")
 	p.expectValue(`document.querySelector("[data-gopush-ignore]").innerText`, "Saved")
+	p.expectValue(yourAppElement+`.hasAttribute("stale")`, "false")
 
-	// The job retries its notification, and sends a preview to a personal key.
+	// The job retries its notification, and pushes a text to a personal key each time.
 	ben.get("/job")
 	ben.get("/job")
 	p.awaitInElement(".gopush-badge", "1")
-	for key, want := range map[string]string{"inbox:#42": `"url":"/comments/5"`, "page:#42": `"payload":"half"`} {
-		if got := testkit.DoHTTP(a.t, "GET", a.node.AdminURL("/v1/keys/"+url.PathEscape(key)+"/messages"), "").Body; strings.Count(strings.ReplaceAll(got, `\/`, "/"), want) != 1 {
-			a.t.Errorf("the key %s has %s, want one message with %s", key, got, want)
+	for key, want := range map[string]struct {
+		text  string
+		count int
+	}{"inbox:#42": {`"url":"/comments/5"`, 1}, "page:#42": {`"payload":"half"`, 2}} {
+		if got := testkit.DoHTTP(a.t, "GET", a.node.AdminURL("/v1/keys/"+url.PathEscape(key)+"/messages"), "").Body; strings.Count(strings.ReplaceAll(got, `\/`, "/"), want.text) != want.count {
+			a.t.Errorf("the key %s has %s, want %d messages with %s", key, got, want.count, want.text)
 		}
 	}
 

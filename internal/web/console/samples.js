@@ -87,7 +87,7 @@ export function starting({key}) {
 <!-- Your backend signs TOKEN, a JWT with sub, iat, exp and -->
 <!-- "channels": ${channels}. A push makes the page refresh. -->
 ${script("live.js")}
-<gopush-live id="app" token="TOKEN">
+<gopush-live id="live-page" token="TOKEN">
   … whatever your layout renders today …
 </gopush-live>`,
     Bell: `${setup}

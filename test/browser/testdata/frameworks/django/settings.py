@@ -1,6 +1,7 @@
 SECRET_KEY = "only for tests"
 DEBUG = True
 ROOT_URLCONF = "urls"
+STATIC_URL = "/static/"
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "db.sqlite3"}}
 INSTALLED_APPS = ["django.contrib.auth", "django.contrib.contenttypes", "django.contrib.messages"]
 

@@ -1,3 +1,5 @@
+import asyncio
+import contextlib
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -12,6 +14,7 @@ from django.contrib.auth.views import redirect_to_login
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.urls import path
+from django.views.static import serve
 
 comments = Path("comments.txt")
 View = Callable[[HttpRequest], HttpResponse]
@@ -58,6 +61,33 @@ def ok(request: HttpRequest) -> HttpResponse:
     return HttpResponse("ok")
 
 
+def rotate(request: HttpRequest) -> HttpResponse:
+    request.session["refresh_token"] = request.session.get("refresh_token", 0) + 1
+    return HttpResponse(request.session["refresh_token"])
+
+
+def change_id(request: HttpRequest) -> HttpResponse:
+    request.session.cycle_key()
+    return HttpResponse("ok")
+
+
+async def render_layout(request: HttpRequest) -> HttpResponse:
+    return render(request, "layout.html")
+
+
+def cancel(request: HttpRequest) -> HttpResponse:
+    """Ends a write as Django 5 does under ASGI, when the user has left."""
+
+    def write(request: HttpRequest) -> HttpResponse:
+        raise asyncio.CancelledError
+
+    post = HttpRequest()
+    post.method = "POST"
+    with contextlib.suppress(asyncio.CancelledError):
+        live.signal_changes(write)(post)
+    return HttpResponse("ok")
+
+
 def job(request: HttpRequest) -> HttpResponse:
     bell.notify_of_comment(42, SimpleNamespace(id=5, text="Hello"))
     live.push("page:#42", "half")
@@ -70,6 +100,11 @@ urlpatterns = [
     path("heartbeat", ok),
     path("like", ok),
     path("private", lambda request: redirect_to_login(request.path)),
+    path("rotate", rotate),
+    path("new-id", change_id),
+    path("async", render_layout),
+    path("cancel", cancel),
     path("job", job),
+    path("static/<path>", serve, {"document_root": "static"}),
     path("live-token", bell.bell_token),
 ]

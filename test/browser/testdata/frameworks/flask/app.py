@@ -58,6 +58,12 @@ def private() -> Any:
     return redirect("/login?next=/private")
 
 
+@app.get("/rotate")
+def rotate() -> str:
+    session["refresh_token"] = session.get("refresh_token", 0) + 1
+    return str(session["refresh_token"])
+
+
 @app.get("/job")
 def job() -> str:
     notify_of_comment(42, SimpleNamespace(id=5, text="Hello"))

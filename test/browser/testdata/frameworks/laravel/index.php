@@ -1,4 +1,6 @@
 <?php
+if (str_starts_with($_SERVER['REQUEST_URI'], '/static/')) return false;
+
 // Debian packages the framework without the skeleton of an app, so this file stands for it.
 require 'GuzzleHttp/autoload.php';
 require 'Illuminate/autoload.php';

@@ -22,6 +22,9 @@ Route::post('/heartbeat', fn () => 'ok');
 Route::post('/like', fn () => 'ok');
 Route::post('/private', fn () => throw new Illuminate\Auth\AuthenticationException(redirectTo: '/login'));
 
+Route::get('/rotate', fn () => (string) session()->increment('refresh_token'));
+Route::get('/new-id', fn () => (string) session()->migrate(destroy: true));
+
 Route::get('/job', function () {
     [$userId, $comment] = [42, (object) ['id' => 5, 'text' => 'Hello']];
     require 'guide/notify.php';

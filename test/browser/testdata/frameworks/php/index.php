@@ -35,6 +35,11 @@ if ($path === '/like') {
         copy(getenv('GOPUSH_URL') . '/v1/keys/app', __DIR__ . '/at-commit.json', $context);
     });
 }
+if ($path === '/rotate') {
+    echo $_SESSION['refresh_token'] = ($_SESSION['refresh_token'] ?? 0) + 1;
+    exit;
+}
+if ($path === '/new-id') session_regenerate_id(delete_old_session: true);
 if ($path === '/job') {
     [$userId, $comment] = [42, (object) ['id' => 5, 'text' => 'Hello']];
     require 'guide/notify.php';

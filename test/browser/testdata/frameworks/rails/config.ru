@@ -14,8 +14,13 @@ App.initialize!
 
 class ApplicationJob < ActiveJob::Base; end
 
+# These two stand for the sign-in that Rails 8 generates.
+class Current < ActiveSupport::CurrentAttributes
+  attribute :user
+end
+
 class ApplicationController < ActionController::Base
-  helper_method def current_user = session[:user] && Struct.new(:id).new(session[:user])
+  private def authenticated? = Current.user = session[:user] && Struct.new(:id).new(session[:user])
 end
 
 require_relative "guide"
@@ -44,11 +49,17 @@ class CommentsController < ApplicationController
   def like = render(plain: "ok")
   def secret = render(plain: "ok")
 
+  def rotate = render(plain: session[:refresh_token] = session[:refresh_token].to_i + 1)
+
   def job
     NotifyJob.new.perform(42, Struct.new(:id, :text).new(5, "Hello"))
     Live.push("page:#42", "half")
     render plain: "ok"
   end
+end
+
+class ApiController < ActionController::API
+  def create = head(:created)
 end
 
 App.routes.draw do
@@ -58,6 +69,9 @@ App.routes.draw do
   post "heartbeat" => "comments#heartbeat"
   post "like" => "comments#like"
   post "private" => "comments#secret"
+  post "api" => "api#create"
+  get "rotate" => "comments#rotate"
+  get "new-id" => "comments#like"
   get "job" => "comments#job"
   get "live-token" => "tokens#show"
 end
