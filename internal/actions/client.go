@@ -58,7 +58,10 @@ type extra struct {
 
 	// expiries holds, by key, the Unix times that a backend has set for the end of subscriptions. The
 	// gateway handles the expiry of subscription tokens.
-	expiries  map[string]int64
+	expiries map[string]int64
+	// crashes holds, by key, when the sub_refresh hook has last answered with the status 500, unless
+	// it has succeeded since. The empty key stands for the refresh hook.
+	crashes   map[string]time.Time
 	publishes []heldPublish // in order; the publish hook has been called for the first one
 	// the backend's answer for Service.GrantRead, kept until the request is repeated
 	permission *permission
@@ -127,7 +130,10 @@ func (c *Client) setExpiry(key string, expires time.Time) {
 }
 
 // Forget drops what c knows about its subscription to key, which the gateway has ended.
-func (c *Client) Forget(key string) { c.setExpiry(key, time.Time{}) }
+func (c *Client) Forget(key string) {
+	c.setExpiry(key, time.Time{})
+	c.forgetCrash(key)
+}
 
 // close closes the connection. The gateway records the reason, and the client gets the cause.
 func (c *Client) close(cause error, reason gateway.Reason, do *gateway.Step) {

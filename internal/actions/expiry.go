@@ -157,7 +157,7 @@ func (sv *Service) refreshByHook(s gateway.Session, c *Client, retry time.Time) 
 			switch cause := disconnectOf(err); {
 			case cause != nil:
 				c.close(cause, gateway.Disconnected, do)
-			case hasExpired(&result, err):
+			case hasExpired(&result, err), c.failsAlone("", err):
 				c.close(ErrExpired, gateway.TokenRefused, do)
 			case err == nil:
 				c.applyRefresh(s, &result)
@@ -190,7 +190,7 @@ func (sv *Service) refreshSubscriptionByHook(s gateway.Session, c *Client, key s
 			case cause != nil:
 				c.close(cause, gateway.Disconnected, do)
 			case c.extra.expiries[key] != retry.Unix(): // The subscription has ended meanwhile.
-			case hasExpired(&result, err):
+			case hasExpired(&result, err), c.failsAlone(key, err):
 				sv.expireSubscription(s, key, do)
 			case err == nil:
 				if result.Info != nil {
@@ -213,6 +213,32 @@ func hasExpired(result *hooks.Refreshed, err error) bool {
 		return !refusal.Temporary
 	}
 	return errors.Is(err, hooks.ErrUnauthorized) || err == nil && result.Expired
+}
+
+// failsAlone records the outcome of a refresh of key, which is empty for the connection. It reports
+// whether the hook has crashed twice, although it has served other users in between. That is no
+// outage, so the client must not keep its access.
+func (c *Client) failsAlone(key string, err error) bool {
+	if err == nil {
+		c.forgetCrash(key)
+	}
+	crash := hooks.CrashOf(err)
+	if crash == nil {
+		return false
+	}
+
+	if c.ensureExtra().crashes == nil {
+		c.extra.crashes = map[string]time.Time{}
+	}
+	previous, isRepeated := c.extra.crashes[key]
+	c.extra.crashes[key] = crash.At
+	return isRepeated && crash.OthersServedAt.After(previous)
+}
+
+func (c *Client) forgetCrash(key string) {
+	if c.extra != nil {
+		delete(c.extra.crashes, key)
+	}
 }
 
 // expireSubscription ends the subscription to key so that the client tries to get it again. A

@@ -82,6 +82,49 @@ func TestRefreshHookDecidesAboutAnExpiredConnection(t *testing.T) {
 	w.expect("the status 401", hasExpired(&hooks.Refreshed{}, hooks.ErrUnauthorized), "true")
 }
 
+func TestRefreshHookThatCrashesForOneUserEndsAccess(t *testing.T) {
+	w := newSite(t)
+	w.hook(hooks.Subscribe, acceptsUntilLater)
+	// In each story, a status is an answer for ann, and a name is a success for a connection of that
+	// user. "self" is a success for the tested connection.
+	for story, ends := range map[string]bool{
+		"500 bob 500":         true,
+		"500 bob ann 500":     true,
+		"500 500 bob 504 500": true,
+		"500 bob":             false,
+		"bob 500 500 500":     false,
+		"500 ann 500":         false,
+		"500 bob self 500":    false,
+		"502 bob 502 bob 503": false,
+		"504 bob 504 bob 500": false,
+	} {
+		for kind, end := range map[hooks.Kind]string{hooks.Refresh: refusedToken, hooks.SubRefresh: "hook:1 ends: expired"} {
+			connect := func(user string) *client { return w.connect(userToken(user)).with("hook:1", "") }
+			refresh := func(c *client, answer string) string {
+				w.hook(kind, answer)
+				if kind == hooks.Refresh {
+					return c.expiredAgo(refreshGracePeriod).due()
+				}
+				return c.expireKeys().due()
+			}
+			w.hook(hooks.Refresh, accepts) // The server refreshes only if it has the hook at the start.
+
+			ann, got := connect("ann"), ""
+			for step := range strings.FieldsSeq(story) {
+				switch step {
+				case "ann", "bob":
+					got += refresh(connect(step), acceptsUntilLater)
+				case "self":
+					got += refresh(ann, acceptsUntilLater)
+				default:
+					got += refresh(ann, step)
+				}
+			}
+			w.expect(fmt.Sprint(kind, ": ", story), got, map[bool]string{true: end}[ends])
+		}
+	}
+}
+
 const acceptsUntilLater = `{"result":{"info":1,"expire_at":` + later + `}}`
 
 func TestSubscriptionEndsWhenTheBackendSays(t *testing.T) {

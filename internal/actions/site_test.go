@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -237,7 +238,11 @@ func (w *site) ServeHTTP(out http.ResponseWriter, r *http.Request) {
 	w.calls = append(w.calls, strings.Join(strings.Fields(facts), " "))
 	answer := w.answers[hook]
 	w.mu.Unlock()
-	io.WriteString(out, answer())
+	body := answer()
+	if status, err := strconv.Atoi(body); err == nil { // A number stands for an HTTP status.
+		out.WriteHeader(status)
+	}
+	io.WriteString(out, body)
 }
 
 // hookCalls describes the calls of hooks since its last call.

@@ -43,6 +43,7 @@ type hook struct {
 	mu      sync.Mutex // guards the maps
 	queues  map[string]*queue
 	streaks map[string]streak
+	answers map[string]answers // only for the refresh hooks
 }
 
 func (h *hook) queueOf(url string) *queue {
@@ -122,6 +123,9 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 		noted := cmp.Or(f, reportedFailure(kind, err))
 		c.hooks[kind].note(url, noted)
 		c.noteRefresh(noted)
+		if kind == Refresh || kind == SubRefresh {
+			c.hooks[kind].noteAnswer(url, servedCall{cmp.Or(from.User, from.Client), began}, err)
+		}
 	}
 	outcome := resultOK
 	if f != nil {
@@ -198,6 +202,9 @@ func (c *Client) post(ctx context.Context, kind Kind, s *Settings, forwarded Hea
 		f := &failure{kind, resultStatus, fmt.Sprintf("answered with status %d instead of 200", response.StatusCode), nil}
 		if response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden {
 			f.detail = fmt.Errorf("%s: %w", f.Error(), ErrUnauthorized)
+		}
+		if response.StatusCode == http.StatusInternalServerError {
+			f.detail = &Crash{text: f.Error(), At: time.Now()}
 		}
 		return nil, f
 	}
