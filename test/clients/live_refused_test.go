@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // startFullNode starts a node that refuses every stored message.
@@ -37,4 +38,31 @@ func TestRefusedSignalMakesItsPagesRefresh(t *testing.T) {
 	n.Push("b", `"unstored"`, "?expire=0")
 	expectLive(t, stream, `{"id":"ID","key":"b","msg":"unstored","text":true}`)
 	other.Expect("b", `"unstored"`) // A subscriber that is no page gets no notice.
+}
+
+func TestSignalThatIsRefusedDuringAnOutageReachesAllNodes(t *testing.T) {
+	t.Parallel()
+	testenv.Slow(t)
+	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: []string{"--store-timeout", "1s"}})
+	var pages []func() string
+	for _, m := range c.Members {
+		pages = append(pages, openLive(t, m.Node, ""))
+	}
+
+	// A page that still reads its missed messages would be closed when the store fails.
+	for _, key := range []string{"a", "b"} {
+		c.Members[0].Push(key, "{}", "")
+		for _, page := range pages {
+			expectLive(t, page, `{"id":"ID","key":"`+key+`","msg":{}}`)
+		}
+	}
+
+	c.Store.Kill()
+	defer c.Store.MustRestart()
+	if err := c.Members[0].TryPush("b", "{}", "?replace=changed"); err == nil {
+		t.Fatal("a signal succeeds without the store")
+	}
+	for _, page := range pages {
+		expectLive(t, page, livePosition, `{"gap":true,"key":"b","first":"ID"}`)
+	}
 }
