@@ -40,6 +40,8 @@ func startCluster(ctx context.Context, cfg Config, dir string, addrs []string) (
 		n := newNode(cfg.Command, "redis", filepath.Join(dir, nodeName(i)), len(cfg.Text.Lines),
 			// Hide the warnings about broken links, which are expected in this demo.
 			"--log-level", "error",
+			// The demo never stops Redis, which therefore need not wait for a slow disk.
+			"--redis.allow-loss",
 			"--redis.address", p.storeAddr, "--node", nodeName(i),
 			"--cluster.registry", "store", "--cluster.session-timeout", cfg.Session.String())
 		n.admin = admins[i]
@@ -79,8 +81,7 @@ func (p *clusterProcesses) startStore(ctx context.Context, addr, dir string) err
 	}
 	host, port, _ := net.SplitHostPort(addr)
 	p.storeAddr, p.storeExited = addr, make(chan struct{})
-	p.store = exec.Command(program, "--bind", host, "--port", port, "--dir", dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always",
-		"--logfile", filepath.Join(dir, "redis.log"))
+	p.store = exec.Command(program, "--bind", host, "--port", port, "--dir", dir, "--save", "", "--appendonly", "yes", "--logfile", filepath.Join(dir, "redis.log"))
 	killWithParent(p.store)
 	if err := p.store.Start(); err != nil {
 		return fmt.Errorf("start redis-server: %w", err)
