@@ -1,8 +1,8 @@
 // Package usergroups gives each user their own consumer groups in a key, so that no member of a
 // room can take messages away from another member or from a backend.
 //
-// The stores know nothing of users. A user's group is stored under its name, a control character
-// and the user's ID. No command can contain that character, so nobody else can name the group.
+// A user's group is stored under its name, a control character and the user's ID. No command can
+// contain that character, so nobody else can name the group.
 //
 // A group without a user is a shared group. Backends and anonymous clients use those, and versions
 // before 0.4.0 have no others. A user who names a shared group gets a copy of it, because the group
@@ -21,7 +21,7 @@ import (
 	"gopush/internal/store"
 )
 
-const separator = "\x1f"
+const separator = store.UserSeparator
 
 // StoredName returns the name under which the store keeps a user's group. If user is empty, that is
 // the name of the shared group.
@@ -88,7 +88,7 @@ type anonymousView struct{ store.Groups }
 
 func (v anonymousView) GroupsOf(ctx context.Context, key string) ([]message.Group, error) {
 	all, err := v.Groups.GroupsOf(ctx, key)
-	return slices.DeleteFunc(all, func(g message.Group) bool { return strings.Contains(g.Name, separator) }), err
+	return slices.DeleteFunc(all, func(g message.Group) bool { return !store.IsSharedGroup(g.Name) }), err
 }
 
 // ForBackend returns the groups as a backend sees them.

@@ -125,7 +125,8 @@ func (w *sweeper) limitToEnforce() int64 {
 	if w.disk.lowSpaceErr.Load() == nil || !w.messages.limitChanged.Swap(false) {
 		return 0
 	}
-	return w.messages.maxStored.Load()
+	// The scan reads no groups, so it must assume that each key has a backlog.
+	return max(w.messages.maxStored.Load(), int64(w.messages.sparing.Limit()))
 }
 
 func (w *sweeper) endScan() {

@@ -86,7 +86,7 @@ func (s *Store) AppendWithItems(ctx context.Context, entries []store.Entry, item
 // last for the given window.
 func (s *Store) append(ctx context.Context, call *appendCall, window time.Duration, items []store.Item, results []error) {
 	now := s.now()
-	call.build(int(s.maxStored.Load()), now)
+	call.build(int(s.maxStored.Load()), &s.sparing, now)
 	var r appendReply
 	sql, sqlWithItems, args := appendSQL, appendWithItemsSQL, call.args(now, now+window.Milliseconds())
 	columns := []any{&r.stored, &r.prevs, &r.lockedOutBy, &r.originals, nil}
@@ -105,6 +105,12 @@ func (s *Store) append(ctx context.Context, call *appendCall, window time.Durati
 	}
 	for k := range call.keys {
 		r.resolveKey(call, k, results)
+		if start, _ := call.span(k); r.stored[k] > 0 {
+			s.sparing.Note(call.entry(start).Key, 0)
+		}
+	}
+	for v := range slices.Chunk(r.prevs[len(call.keys):], 2) {
+		s.sparing.Note(string(call.keys[v[0]-1]), int(v[1]))
 	}
 	for v := range slices.Chunk(r.replaced, 3) {
 		call.entry(int(v[0]) - 1).Replaced = store.Version{ID: v[1], First: v[2]}

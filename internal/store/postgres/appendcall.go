@@ -35,13 +35,14 @@ type appendCall struct {
 	// These slices have an element for each entry.
 	keyNumbers, sizes                          []int32
 	mids, expires, latest, gids, keeps, minIDs []int64
+	higherKeeps                                []int64 // like keeps, with the limit of store.Sparing
 	forms                                      []int16
 	payloads, metas                            [][]byte
 	names                                      []pgtype.UUID // nil if no entry has an idempotency key
 }
 
 // build sorts c.order, and computes the arguments.
-func (c *appendCall) build(maxStored int, now int64) {
+func (c *appendCall) build(maxStored int, sparing *store.Sparing, now int64) {
 	entries := c.entries
 	slices.SortFunc(c.order, func(a, b int) int {
 		return cmp.Or(strings.Compare(entries[a].Key, entries[b].Key), a-b)
@@ -52,7 +53,7 @@ func (c *appendCall) build(maxStored int, now int64) {
 			end++
 		}
 		c.addKey(start, end, now)
-		c.addEntries(start, end, maxStored, now)
+		c.addEntries(start, end, maxStored, sparing, now)
 	}
 }
 
@@ -132,21 +133,24 @@ func (c *appendCall) addKey(start, end int, now int64) {
 // addEntries adds the entries of the key that addKey has just added. It combines the length limit
 // and the trim options of each entry with those of the earlier entries, so that the server trims
 // the key only once.
-func (c *appendCall) addEntries(start, end, maxStored int, now int64) {
-	keep, minID, latest := int64(noLimit), int64(0), int64(0)
+func (c *appendCall) addEntries(start, end, maxStored int, sparing *store.Sparing, now int64) {
+	keep, higherKeep := int64(noLimit), int64(noLimit)
+	var minID, latest int64
 	for i := start; i < end; i++ {
 		e := c.entry(i)
 		expires := e.Expires.UnixMilli()
 		if c.hasVersions {
-			keep, minID = noLimit, 0 // The server trims after each entry.
+			keep, higherKeep, minID = noLimit, noLimit, 0 // The server trims after each entry.
 		} else if expires > now {
-			keep++ // earlier limits do not apply to this entry
+			keep, higherKeep = keep+1, higherKeep+1 // earlier limits do not apply to this entry
 		}
 		if limit := e.Limit(maxStored); limit > 0 {
 			keep = min(keep, int64(limit))
+			higherKeep = min(higherKeep, int64(max(limit, sparing.LimitOf(e))))
 		}
 		if e.Trim.Keep != 0 { // a negative Keep keeps nothing
 			keep = min(keep, int64(max(e.Trim.Keep, 0)))
+			higherKeep = min(higherKeep, int64(max(e.Trim.Keep, 0)))
 		}
 		minID = max(minID, min(e.Trim.MinID, min(e.ID, math.MaxInt64-1)+1))
 
@@ -160,25 +164,27 @@ func (c *appendCall) addEntries(start, end, maxStored int, now int64) {
 		c.payloads = append(c.payloads, e.Payload)
 		c.metas = append(c.metas, e.Meta.Encode(nil))
 		c.keeps = append(c.keeps, keep)
+		c.higherKeeps = append(c.higherKeeps, higherKeep)
 		c.minIDs = append(c.minIDs, minID)
 		latest = max(latest, expires)
 	}
 }
 
 func (c *appendCall) args(now, idempotencyExpires int64) []any {
+	keeps := append(c.keeps, c.higherKeeps...)
 	if c.hasVersions {
 		replaces := column(c.order, func(i int) bool { return c.entries[i].Replaces })
 		return []any{
 			now, idempotencyExpires,
 			c.keys, c.starts, c.counts, c.prevs, c.earliest, c.owners, c.epochs, c.generations,
 			replaces, c.mids, c.expires, c.gids, c.sizes, c.forms, c.payloads, c.metas,
-			c.keeps, c.minIDs, c.names,
+			keeps, c.minIDs, c.names,
 		}
 	}
 	return []any{
 		now, idempotencyExpires,
 		c.keys, c.starts, c.counts, c.prevs, c.earliest, c.owners, c.epochs, c.generations,
 		c.keyNumbers, c.mids, c.expires, c.latest, c.gids, c.sizes, c.forms, c.payloads, c.metas,
-		c.keeps, c.minIDs, c.names,
+		keeps, c.minIDs, c.names,
 	}
 }

@@ -116,6 +116,9 @@ func (s *messageStore) appendParts(ctx context.Context, parts []part, entries []
 			outcome.err = s.redis.pool.classifyError(outcome.err)
 		}
 		outcome.setResults(results, &parts[i], entries)
+		if outcome.err == nil && outcome.stored > 0 {
+			s.sparing.Note(parts[i].key, outcome.sparedLength)
+		}
 	}
 }
 

@@ -21,9 +21,10 @@ const (
 // must belong to a different key.
 func (s *messageStore) appendCall(parts []part, entries []store.Entry) scriptCall {
 	names := make([]string, 0, len(kinds)*len(parts))
-	args := append(make([]string, 0, 5+(argsPerPart+argsPerEntry)*len(parts)), s.data.timeArgs()...)
+	args := append(make([]string, 0, 6+(argsPerPart+argsPerEntry)*len(parts)), s.data.timeArgs()...)
 	window := s.idemWindow.Load()
-	args = append(args, formatInt(s.maxStored.Load()), formatInt(window), formatInt(min(window, message.BriefIdemWindow.Milliseconds())))
+	args = append(args, formatInt(s.maxStored.Load()), strconv.Itoa(s.sparing.Limit()))
+	args = append(args, formatInt(window), formatInt(min(window, message.BriefIdemWindow.Milliseconds())))
 	owner, ownerText := (*store.Owner)(nil), ""
 	for _, p := range parts {
 		if o := entries[p.entries[0]].Owner; o != owner {
@@ -94,6 +95,8 @@ type appendOutcome struct {
 	duplicates []int64
 	// replaced has four values for each entry that has replaced a version; see lua/append.lua.
 	replaced []int64
+	// sparedLength is the key's length if messages were spared, and otherwise 0; see store.Sparing.
+	sparedLength int
 }
 
 const allStored = maxCallMessages
@@ -111,17 +114,21 @@ func parseAppendOutcome(r *rueidis.RedisMessage) appendOutcome {
 	if err == nil {
 		err = parseOwnerRefusal(values)
 	}
-	if err == nil && (len(values) < 2 || len(values)%2 != 0) {
+	if err == nil && len(values) < 2 {
 		err = fmt.Errorf("append.lua replied %v", values)
 	}
 	if err != nil {
 		return appendOutcome{err: err}
 	}
+	sparedLength := 0
+	if last := len(values) - 1; last%2 == 0 {
+		sparedLength, values = int(values[last]), values[:last]
+	}
 	end := 2
 	for end+4 <= len(values) && values[end] < 0 {
 		end += 4
 	}
-	return appendOutcome{stored: int(values[0]), last: values[1], replaced: values[2:end], duplicates: values[end:]}
+	return appendOutcome{stored: int(values[0]), last: values[1], replaced: values[2:end], duplicates: values[end:], sparedLength: sparedLength}
 }
 
 // setResults writes the error of each entry of p to results. In a stored entry whose Prev is

@@ -20,12 +20,16 @@ type messageStore struct {
 	database
 	data       *dataTracker
 	maxStored  atomic.Int64
+	sparing    store.Sparing
 	idemWindow atomic.Int64 // idempotency window in milliseconds
 }
 
 // SetMaxStoredPerKey changes Config.MaxStoredPerKey. A key with more than n messages loses the
 // excess at its next append.
 func (s *messageStore) SetMaxStoredPerKey(n int) { s.maxStored.Store(int64(n)) }
+
+// Sparing implements store.Backend.
+func (s *messageStore) Sparing() *store.Sparing { return &s.sparing }
 
 // SetIdempotencyWindow changes Config.IdempotencyWindow for later appends.
 func (s *messageStore) SetIdempotencyWindow(d time.Duration) { s.idemWindow.Store(d.Milliseconds()) }

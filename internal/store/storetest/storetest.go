@@ -35,6 +35,7 @@ func Run(t *testing.T, open Open) {
 	maps.Copy(tests, inboxTests())
 	maps.Copy(tests, itemTests())
 	maps.Copy(tests, metaTests())
+	maps.Copy(tests, sparingTests())
 	maps.Copy(tests, streamTests())
 	maps.Copy(tests, versionTests())
 	maps.Copy(tests, map[string]func(*testing.T, Open){

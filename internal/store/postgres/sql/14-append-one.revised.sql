@@ -3,8 +3,8 @@
 -- store one message. The parameters are the elements of those arrays.
 --
 -- The function returns the Prev of the stored message. It returns null and stores no message if the
--- append may have to be refused, if the key may be a stream, or if the key needs an earlier sweep.
--- The general statements of append_v2 then handle the message.
+-- append may have to be refused, if the key may be a stream, if the key needs an earlier sweep, or
+-- if it may have messages to spare. The general statements of append_v2 then handle the message.
 CREATE OR REPLACE FUNCTION gopush.append_one_v1(
     p_now bigint, p_idempotency_expires bigint, p_key bytea, p_prev bigint, p_earliest bigint,
     p_owner bytea, p_epoch bigint, p_generation bigint, p_mid bigint, p_expires bigint,
@@ -36,6 +36,9 @@ BEGIN
               k.owner, k.epoch, k.generation, p_owner, p_epoch, p_generation, m.lost_epoch));
     END IF;
     IF NOT FOUND OR p_mid <= r.last OR p_prev NOT IN (-1, r.last) THEN
+        RETURN NULL;
+    END IF;
+    IF r.length >= p_keep AND gopush.has_shared_group_v1(p_key) THEN
         RETURN NULL;
     END IF;
 

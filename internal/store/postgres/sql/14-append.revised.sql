@@ -1,6 +1,11 @@
 -- append_v2 implements store.Store.Append. The entries are grouped by key. For each key, the
 -- function stores the entries up to the first one that it must refuse, and returns how many it has
 -- stored.
+--
+-- The data for store.Sparing is at the end of two arrays, because nodes of 0.12.0 call the same
+-- function. p_keeps has a second element for each entry, which is how many messages the key may
+-- keep for its shared groups. For each key whose messages were spared, prevs ends with the key's
+-- index and its length.
 CREATE OR REPLACE FUNCTION gopush.append_v2(
     p_now bigint,
     p_idempotency_expires bigint,
@@ -48,7 +53,8 @@ DECLARE
     -- The keys that have to be swept earlier than planned.
     v_early_rows tid[]; v_early_times bigint[];
     -- The keys that have to be trimmed.
-    v_full bytea[]; v_keeps bigint[]; v_min_ids bigint[];
+    v_full bytea[]; v_keeps bigint[]; v_higher_keeps bigint[]; v_min_ids bigint[];
+    v_keep bigint;
 BEGIN
     IF cardinality(p_mids) = 1 AND p_counts[1] = 1 AND p_expires[1] < c_never
         AND gopush.stream_kind_v1(p_metas[1]) = 0
@@ -82,11 +88,12 @@ BEGIN
            array_agg(d.earliest) FILTER (WHERE d.sweeps_late AND d.stored > 0),
            array_agg(d.key) FILTER (WHERE t.needed),
            array_agg(p_keeps[d.start + d.stored - 1]) FILTER (WHERE t.needed),
+           array_agg(p_keeps[cardinality(p_mids) + d.start + d.stored - 1]) FILTER (WHERE t.needed),
            array_agg(p_min_ids[d.start + d.stored - 1]) FILTER (WHERE t.needed),
            array_agg(d.key) FILTER (
                WHERE d.stored > 0 AND gopush.stream_kind_v1(p_metas[d.start + d.stored - 1]) = c_end)
     INTO stored, prevs, locked_out_by, v_ids, v_added, v_firsts, v_lengths, v_latest,
-         v_early_rows, v_early_times, v_full, v_keeps, v_min_ids, v_ended
+         v_early_rows, v_early_times, v_full, v_keeps, v_higher_keeps, v_min_ids, v_ended
     FROM (
         SELECT k.key, k.start, k.earliest, r.id, r.key_row, r.added, r.length, r.latest,
                r.locked_out_by,
@@ -157,6 +164,15 @@ BEGIN
     END IF;
 
     IF v_full IS NOT NULL THEN
+        FOR i IN 1 .. cardinality(v_full) LOOP
+            CONTINUE WHEN (v_higher_keeps[i] > v_keeps[i] AND gopush.has_shared_group_v1(v_full[i]))
+                IS NOT TRUE;
+            v_keep := gopush.spare_v1(v_full[i], v_keeps[i], v_higher_keeps[i]);
+            IF v_keep > v_keeps[i] THEN
+                v_keeps[i] := v_keep;
+                prevs := prevs || ARRAY[array_position(p_keys, v_full[i]), v_keep];
+            END IF;
+        END LOOP;
         PERFORM gopush.cut_v1(v_full, v_keeps, v_min_ids, p_now, p_after_append => true);
     END IF;
 

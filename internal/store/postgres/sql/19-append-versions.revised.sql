@@ -41,6 +41,8 @@ DECLARE
     l gopush.lineages;
     s record; -- the result of supersede_v1
     v_adopted bigint;
+    v_keep bigint;
+    v_spared bigint[]; -- the end of prevs; see append_v2
 BEGIN
     FOR k IN 1 .. cardinality(p_keys) LOOP -- The keys are sorted, as lock_keys_v1 requires.
         PERFORM FROM gopush.keys WHERE key = p_keys[k] FOR NO KEY UPDATE;
@@ -125,7 +127,16 @@ BEGIN
                 ON CONFLICT (name) DO UPDATE SET mid = excluded.mid, expires = excluded.expires;
             END IF;
             IF r.length > p_keeps[i] OR r.first < p_min_ids[i] THEN
-                PERFORM gopush.cut_v1(p_keys[k:k], p_keeps[i:i], p_min_ids[i:i], p_now,
+                v_keep := p_keeps[i];
+                IF p_keeps[cardinality(p_mids) + i] > v_keep
+                    AND gopush.has_shared_group_v1(p_keys[k])
+                THEN
+                    v_keep := gopush.spare_v1(p_keys[k], v_keep, p_keeps[cardinality(p_mids) + i]);
+                END IF;
+                IF v_keep > p_keeps[i] THEN
+                    v_spared := v_spared || ARRAY[k, v_keep];
+                END IF;
+                PERFORM gopush.cut_v1(p_keys[k:k], ARRAY[v_keep], p_min_ids[i:i], p_now,
                                       p_after_append => true);
                 SELECT c.first, c.length, c.sweep_at INTO r.first, r.length, r.sweep_at
                 FROM gopush.records c WHERE c.key = p_keys[k];
@@ -142,4 +153,5 @@ BEGIN
             UPDATE gopush.keys SET sweep_at = p_earliest[k] WHERE key = p_keys[k];
         END IF;
     END LOOP;
+    prevs := prevs || v_spared;
 END $$;

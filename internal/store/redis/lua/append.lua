@@ -2,8 +2,9 @@
 --
 -- KEYS: for each key, the six Redis keys of record.lua, and then for each of its entries the Redis
 --   key of its idempotency key, if it has one, and V of versions.lua, if it replaces a version.
--- ARGV: now, since, the maximum number of messages per key (0: no limit), the idempotency window in
---   ms, the same for brief idempotency keys, and then for each key:
+-- ARGV: now, since, the maximum number of messages per key (0: no limit), the limit of
+--   store.Sparing (0: off), the idempotency window in ms, the same for brief idempotency keys, and
+--   then for each key:
 --   - the owner that appends ('': the owner is not checked)
 --   - the number of entries, negated if the entry before the first one was refused
 --   - for each entry: message ID, ID of the previous stored message ('': any), expiry time, gid,
@@ -15,19 +16,21 @@
 -- value of the entry's field for its metadata, followed by the name of that field.
 --
 -- Reply: one of these elements for each key:
---   - The key's previous last message ID, if all entries were stored and none replaced a version.
+--   - The key's previous last message ID, if all entries were stored, and there is no more to say.
 --   - { -1, epoch }, if the key has another owner.
 --   - { number of entries stored, previous last message ID, ... }, followed for each duplicate by
 --     its position (from 1) and the message ID that was stored first. Once an entry is not stored,
 --     no later entry is stored. The previous last message ID is -1 if the first entry does not fit
 --     the kind of the key (store.Entry.CheckStream). Before the duplicates, each entry that has
 --     replaced a version has its negated position twice, and the ID and first ID of that version.
+--     If messages were spared, the key's length follows at the end.
 --   - An error, if the key's data cannot be used. The other keys are not affected.
 
 local KEYS, ARGV = KEYS, ARGV
 local ENTRY = 8 -- number of arguments per entry
 local usual = tonumber(ARGV[3])
 local most -- the maximum number of messages for the entry that was stored last
+local spares -- whether "most" is the limit of store.Sparing, so that finish must apply "usual"
 
 -- firstMid returns the message ID that was stored with an idempotency key, or nil if the
 -- idempotency key is new or has expired.
@@ -80,7 +83,14 @@ local function put(i, limit, meta, hasStream, versions)
     rec.x = expires
   end
   prev = prev == ZERO and '0' or match(prev, '[1-9]%d*')
-  if limit and limit ~= '' then most = limit + 0 else most, limit = usual, ARGV[3] end
+  local isUsual = not limit or limit == ''
+  spares = isUsual and rec.groups > 0 and ARGV[4] ~= '0'
+  if isUsual and not spares then
+    most, limit = usual, ARGV[3]
+  else
+    if spares then limit = ARGV[4] end
+    most = limit + 0
+  end
   -- If the oldest message also expires first, XADD can apply the limit.
   local full = most > 0 and not rec.early and rec.added >= most
   -- An existing key has no stream if all its messages have expired or were deleted.
@@ -109,6 +119,7 @@ local function trim(keep, min)
 end
 
 -- finish saves the record after entries were stored. kind and expires are those of the last one.
+-- It returns the result of spare.
 local function finish(stored, trimmed, kind, expires)
   if kind == 0 and reclaim(stored, expires) then trimmed = true end
   rec.exists, rec.whole, rec.used = true, kind > 0, now
@@ -122,8 +133,11 @@ local function finish(stored, trimmed, kind, expires)
     cap(most)
     trimmed = true
   end
+  local length
+  if spares and rec.added > usual then length, trimmed = spare(usual, stored), true end
   if trimmed then removed() end
   save()
+  return length
 end
 
 -- append appends the entries whose arguments are ARGV[from] to ARGV[to] to the current key, and
@@ -159,21 +173,22 @@ local function append(owner, from, to, k, refused)
       end
       if keep and trim(tonumber(keep), min) then trimmed = true end
       if name then
-        local window = ARGV[flags >= 4 and 5 or 4] + 0
+        local window = ARGV[flags >= 4 and 6 or 5] + 0
         call('SET', name, format('%s %d', ARGV[i], now + window), 'PX', format('%d', window + MINUTE))
       end
     else
       refused = true
     end
   end
-  if stored > 0 then finish(stored, trimmed, lastKind, ARGV[from + (stored - 1) * ENTRY + 2]) end
-  if not refused and not reply then return before end
+  local length = stored > 0 and finish(stored, trimmed, lastKind, ARGV[from + (stored - 1) * ENTRY + 2])
+  if not refused and not reply and not length then return before end
   reply = reply or { 0, before }
   reply[1] = stored
+  if length then reply[#reply + 1] = length end
   return reply
 end
 
-local replies, n, k, a = {}, 0, 1, 6
+local replies, n, k, a = {}, 0, 1, 7
 while ARGV[a] do
   R, S, X, G, C, O, rec = KEYS[k], KEYS[k + 1], KEYS[k + 2], KEYS[k + 3], KEYS[k + 4], KEYS[k + 5], nil
   local count = ARGV[a + 1] + 0
