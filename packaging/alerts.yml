@@ -264,6 +264,16 @@ groups:
             "gopush top" names the client. If the client misbehaves, ban its user and delete its data. Otherwise enlarge the store, or raise client_store_bytes if that is set or the store is PostgreSQL.
           manual: docs/operate/limits.md#the-share-of-one-user
 
+      - alert: GopushGroupBacklogLong
+        expr: gopush_group_backlog_long == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A consumer group is far behind, and {{ $labels.instance }} will remove messages that it has not acknowledged'
+          description: >-
+            "gopush top" names the key. Start more workers, or remove an abandoned group with XGROUP DESTROY. XINFO GROUPS shows which group is behind. To keep a longer backlog, set max_stored in the key's namespace.
+          manual: docs/features/redis.md#the-backlog-of-workers
+
       - alert: GopushWebpushFails
         expr: gopush_webpush_failing == 1
         for: 5m

@@ -61,6 +61,7 @@ func alertCases() []alertCase {
 		{"GopushTokenKeysFail", "15m", "16m", seriesHistory{"gopush_jwt_keys_failing": "0x10 1x10"}},
 		{"GopushClientSpaceUsedUp", "15m", "16m", seriesHistory{"gopush_client_space_used_up": "0x10 1x10", "gopush_store_healthy": "1x20"}},
 		{"GopushClientShareUsedUp", "15m", "16m", seriesHistory{"gopush_client_share_used_up": "0x10 1x10"}},
+		{"GopushGroupBacklogLong", "15m", "16m", seriesHistory{"gopush_group_backlog_long": "0x10 1x10"}},
 		{"GopushPhoneFails", "15m", "16m", seriesHistory{"gopush_phone_failing": "0x10 1x10"}},
 		{"GopushWebpushFails", "15m", "16m", seriesHistory{"gopush_webpush_failing": "0x10 1x10"}},
 		{"GopushWebhookFails", "15m", "16m", seriesHistory{"gopush_webhook_failing": "0x10 1x10"}},

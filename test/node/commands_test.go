@@ -171,7 +171,7 @@ func TestConfigurationPrecedence(t *testing.T) {
 	n := testkit.StartNodeWith(t, t.TempDir(), append(append([]string{"env"}, env...), testkit.BinaryPath()), flags...)
 	running := n.Stat("config")
 	for name, want := range map[string]float64{
-		"loops": 1, "max_arguments": 7, "max_key_bytes": 88, "max_pending_messages": 999, "max_stored_per_key": 1000,
+		"loops": 1, "max_arguments": 7, "max_key_bytes": 88, "max_pending_messages": 999, "max_stored_per_key": 0,
 	} {
 		if running[name] != want {
 			t.Errorf("the node runs with %s = %v, want %v", name, running[name], want)

@@ -95,6 +95,10 @@ func resourceRules() []rule {
 			atLevel(Warning, detectFailure("gopush_client_share_used_up", "A client has used up its share of the store, and its further data is refused")),
 			"If the client misbehaves, ban its user and delete its data. Otherwise enlarge the store, or raise client_store_bytes if that is set or the store is PostgreSQL.",
 		}, {
+			"group_backlog_long", 0,
+			atLevel(Warning, detectFailure("gopush_group_backlog_long", "A consumer group is far behind, and {node} will remove messages that it has not acknowledged")),
+			"Start more workers, or remove an abandoned group with XGROUP DESTROY. XINFO GROUPS shows which group is behind. To keep a longer backlog, set max_stored in the key's namespace.",
+		}, {
 			"memory_near_limit", 0, atLevel(Warning, detectMemoryLimit),
 			`Run "gopush connections --slow" to list the slow clients. Raise max_memory_bytes if the machine has more memory, or lower max_pending_bytes.`,
 		}, {
