@@ -76,8 +76,8 @@
 // only for all groups at once.
 //
 // Each idempotency key is stored as a Redis key with a TTL, and takes about 200 bytes of memory. A
-// million pushes a day need 190 MiB. Shorten idempotency_window if that is too much. The owner of a
-// key is kept for a week.
+// million pushes a day need 190 MiB. Shorten idempotency_window if that is too much. The SDKs' own
+// keys last only for message.BriefIdemWindow. The owner of a key is kept for a week.
 //
 // # Items
 //
