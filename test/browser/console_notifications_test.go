@@ -30,6 +30,6 @@ func consoleNotifications(t *testing.T, b *browser) {
 	id := n.PushID("inbox:%23ada", "1", "")
 	testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/inbox:%23ada/messages?id="+id), "")
 	p = b.openConsoleTab(t, n.AdminURL("/#/key/inbox:%23ada"))
-	p.awaitText(`.messages li:first-child .out`, "gone")
+	p.awaitText(`.messages li:first-child .out`, "not known")
 	p.awaitText(`.why`, "It was deleted by")
 }
