@@ -186,7 +186,8 @@ func TestKeyWithoutItsOwnerIsNoticed(t *testing.T) {
 	}
 	n.send("PUT", n.AdminURL("/v1/stream/answer:7%23ada"), "", 201, "")
 	n.send("GET", n.PublicURL("/v1/stream/answer:7%23ada?token="+token), "", 200, "")
-	for key, want := range map[string]bool{"me:": true, "likes": true, "me:%23ada": false, "me": false, "answer:8%23ada": false} {
+	n.send("POST", n.AdminURL("/v1/push/me:"), "1", 400, "%23")
+	for key, want := range map[string]bool{"likes": true, "me:%23ada": false, "me": false, "answer:8%23ada": false} {
 		if got := n.admin("POST", "/v1/push/"+key, "1", ""); strings.Contains(got, `"warning"`) != want {
 			t.Errorf("a push to %s gets %s, want a warning: %v", key, got, want)
 		}
