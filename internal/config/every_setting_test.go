@@ -133,7 +133,7 @@ func TestEverySettingSurvivesEditors(t *testing.T) {
 					}
 				case value.String() != kept:
 					t.Errorf("the form %q gives %s = %q, want %q", form, s.name, value.String(), kept)
-				case !hasWarning(warnings, s, "unless") && s.name != "cluster.old_secret":
+				case !hasWarning(warnings, s, "unless"):
 					t.Errorf("the form %q causes no warning about %s", form, s.name)
 				}
 			}
@@ -145,7 +145,7 @@ func TestEverySettingSurvivesEditors(t *testing.T) {
 func (s setting) keptSample(form string) string {
 	written := fmt.Sprintf(form, s.sample())
 	switch {
-	case s.name == "hooks.secret", s.name == "cluster.secret":
+	case s.name == "hooks.secret", s.name == "cluster.secret", s.name == "cluster.old_secret":
 		return strings.TrimSpace(written)
 	case s.Type == reflect.TypeFor[Secret]() && sampleValues[s.name] == "":
 		return written
