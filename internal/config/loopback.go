@@ -5,7 +5,9 @@ package config
 func (c *Config) IsLocalOnly() bool { return c.Auth == "none" && !c.PublicWithoutAuth }
 
 // NeedsAPIKeyOnLoopback reports whether programs on the node's machine need an API key. By default
-// they do once there is an API key with all rights, with which they can still do everything.
+// they do once there is an API key with all rights, with which they can still do everything. A
+// file for such keys counts even if it is empty, because a failed deploy must not open the node.
 func (c *Config) NeedsAPIKeyOnLoopback() bool {
-	return c.APIKeysOnLoopback == True || c.APIKeysOnLoopback == Auto && len(c.APIKeys) > 0
+	expectsKey := len(c.APIKeys) > 0 || c.APIKeysFile != ""
+	return c.APIKeysOnLoopback == True || c.APIKeysOnLoopback == Auto && expectsKey
 }

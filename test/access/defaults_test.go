@@ -113,11 +113,14 @@ func TestLocalProgramsNeedAnAPIKeyOnceItExists(t *testing.T) {
 func TestAPIKeysOnLoopbackFollowsTheOperator(t *testing.T) {
 	t.Parallel()
 	const full = "--api-keys=ops:" + testkit.AdminSecret
+	empty := filepath.Join(t.TempDir(), "api-keys")
+	testkit.WriteFile(t, empty, nil)
 	for _, tt := range []struct {
 		flags         []string
 		push, metrics int
 	}{
 		{[]string{byDefault, "--api-keys-read=watch:" + testkit.ReadSecret, "--api-keys-push=shop:" + testkit.PushSecret}, http.StatusOK, http.StatusOK},
+		{[]string{byDefault, "--api-keys-file", empty}, http.StatusUnauthorized, http.StatusOK},
 		{[]string{full, "--api-keys-on-loopback=false"}, http.StatusOK, http.StatusOK},
 		{[]string{full, "--api-keys-on-loopback"}, http.StatusUnauthorized, http.StatusUnauthorized},
 	} {
