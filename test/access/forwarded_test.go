@@ -156,6 +156,37 @@ func TestOpenNodeRefusesForwardedStrangers(t *testing.T) {
 	}
 }
 
+func TestOpenNodeKeepsForwardedUsersOutOfEachOthersKeys(t *testing.T) {
+	t.Parallel()
+	const secret = "0123456789abcdef0123456789abcdef"
+	n := testkit.StartNode(t, "--store=memory", "--jwt.hmac-secret", secret)
+	sign := func(claims jwt.MapClaims) string {
+		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret))
+		return token
+	}
+	ada := sign(jwt.MapClaims{"sub": "ada"})
+	for _, tt := range []struct {
+		key, token string
+		isAllowed  bool
+	}{
+		{"news", ada, true},
+		{"inbox:#ada", ada, true},
+		{"inbox:#bob", ada, false},
+		{"inbox:#bob", sign(jwt.MapClaims{"sub": "ada", "channel": "inbox:#bob"}), true},
+	} {
+		key := url.QueryEscape(tt.key)
+		n.Push(key, `"`+storedText+`"`, "?expire=60")
+		for _, path := range []string{"/v1/sub/" + key + "?after=0", "/1/msg/get?m=0&k=" + key} {
+			p := n.DialPublic()
+			got := readWithGet("", path).read(p, []string{"Via: 1.1 proxy"}, tt.token)
+			p.Close()
+			if strings.Contains(got, storedText) != tt.isAllowed {
+				t.Errorf("%s gets %q, want access: %v", path, got, tt.isAllowed)
+			}
+		}
+	}
+}
+
 func TestOpenNodeServesForwardedBackendsAndChecks(t *testing.T) {
 	t.Parallel()
 	const apiKey = "0123456789abcdef0123456789abcdef"

@@ -29,6 +29,7 @@ type Query struct {
 	WithRules bool
 
 	IsConnected  bool // the client has identified itself, so Access.RequiresTokens is satisfied
+	IsForwarded  bool // the client has come through a proxy
 	IsSubscribed bool // the client subscribes to Key, or is about to
 
 	// ignoresPattern keeps key_pattern from hiding the rules of a prefix from its sample key.

@@ -64,7 +64,7 @@ func queryOf(r *grant.Request, action auth.Action) auth.Query {
 	isConnected := r.Rules == grant.Connected
 	return auth.Query{
 		Action: action, Key: r.Key, User: r.EntitledUser(), Proof: r.Proof(),
-		WithRules: isConnected, IsConnected: isConnected, IsSubscribed: r.IsSubscribed,
+		WithRules: isConnected, IsConnected: isConnected, IsForwarded: r.IsForwarded, IsSubscribed: r.IsSubscribed,
 	}
 }
 
