@@ -83,7 +83,7 @@ func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 	if err == nil && !printed {
 		err = response.print(app.Stdout, app.Stderr)
 	}
-	if all, isList := response.(*outcomes); err == nil && !printed && isList && len(all.Messages) == 0 && (all.Note == "" || all.IsUnused) {
+	if list, isList := response.(*outcomes); err == nil && !printed && isList && len(list.all()) == 0 && (list.Note == "" || list.IsUnused) {
 		// Ask about an arbitrary message, because that response lists similar keys.
 		q.Set("id", message.FormatID(message.IDAt(time.Now())))
 		other := new(explanation)

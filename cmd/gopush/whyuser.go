@@ -36,7 +36,7 @@ func (c *whyCmd) explainUser(ctx context.Context, app *kong.Kong, line commandLi
 	}
 	all := slices.Concat(report.Scheduled, report.Cancelled, report.Notifications)
 	if len(all) == 0 {
-		fmt.Fprintln(app.Stderr, "gopush: the user has no messages in personal keys or inboxes")
+		fmt.Fprintln(app.Stderr, `gopush: the user has no messages in inboxes; for other keys, run "gopush why KEY --user ID"`)
 	}
 	for _, n := range all {
 		text := strings.TrimSpace(n.Text + " " + n.Advice)

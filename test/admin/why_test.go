@@ -226,6 +226,32 @@ func TestWhyCommand(t *testing.T) {
 	}
 }
 
+// If a key's messages have expired, the key is not mistyped. The report about a user says which keys
+// it leaves out.
+func TestWhyCommandWithoutStoredMessages(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	n := testkit.StartNode(t)
+	why := func(args ...string) string {
+		out, errs, _ := testkit.RunCommand(t, "", append([]string{"why", "--admin", n.Admin[0]}, args...)...)
+		return out + errs
+	}
+	n.PushID("offers1", "1", "")
+	n.PushID("offers2", "1", "?expire=1")
+
+	var got string
+	testkit.Eventually(t, "the message has expired", func() bool {
+		got = why("offers2")
+		return strings.Contains(got, "has expired")
+	})
+	if strings.Contains(got, "similar keys") {
+		t.Errorf("gopush why suggests other keys for an expired message:\n%s", got)
+	}
+	if got := why("--user", "ada"); !strings.Contains(got, "gopush why KEY --user") {
+		t.Errorf("gopush why --user does not say how to ask about other keys:\n%s", got)
+	}
+}
+
 // GET /v1/keys/{key}/connections lists both open and closed connections of the key.
 func TestPastConnectionsOfKey(t *testing.T) {
 	testenv.Linux(t, "the kernel's count of unacknowledged bytes")
