@@ -86,6 +86,8 @@ func TestDecodeNamedCharset(t *testing.T) {
 		{"windows-1252", "\x80 5", "€ 5", ""},
 		{"windows-1252", "Ã¼", "ÃƒÂ¼", ""}, // The name counts, even if the bytes are valid UTF-8.
 		{"us-ascii", "a", "a", ""},
+		{"US-ASCII", "Grüße", "Grüße", ""},
+		{"ascii", "Gr\xfc\xdfe", "", "line 1, column 3: not UTF-8"},
 		{"gbk", "\xc4\xe3\xba\xc3", "你好", ""},
 		{"gbk", "a\n\xff\xff", "", "line 2, column 1: not gbk"},
 		{"shift_jis", "\x82\xa0", "あ", ""},
