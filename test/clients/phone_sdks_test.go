@@ -151,10 +151,12 @@ func TestPhoneGetsAnotherChanceAfterAnExpiredToken(t *testing.T) {
 	})
 
 	// centrifuge-go would deadlock at that error, so it must reconnect instead.
-	p := newPhone(n, phoneSDK{name: "go", deflateOffer: "permessage-deflate"}, "{}")
-	p.succeed(p.connect(signFor(t, "c1", nil)))
-	if failure := p.refresh(signFor(t, "c1", jwt.MapClaims{"exp": past})); failure != "" || p.closeCode != 3005 {
-		t.Errorf("centrifuge-go gets the error %q and the close code %d, want only the code 3005", failure, p.closeCode)
+	for name, userAgent := range map[string]string{"go": "dispatcher/1.0", "dispatcher": "Go-http-client/1.1"} {
+		p := newPhone(n, phoneSDK{name: name, userAgent: userAgent, deflateOffer: "permessage-deflate"}, "{}")
+		p.succeed(p.connect(signFor(t, "c1", nil)))
+		if failure := p.refresh(signFor(t, "c1", jwt.MapClaims{"exp": past})); failure != "" || p.closeCode != 3005 {
+			t.Errorf("centrifuge-go with the name %q gets the error %q and the close code %d, want only the code 3005", name, failure, p.closeCode)
+		}
 	}
 }
 
