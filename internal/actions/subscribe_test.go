@@ -233,7 +233,8 @@ func TestNewSubscriptionTokenMustFitTheSubscription(t *testing.T) {
 	w.reload(func(a *auth.Access) { a.ChecksTokens = true })
 	const key = "token:1"
 	c := w.connect(userToken("ann")).with(key, keyToken("ann", key))
-	w.expect("not subscribed", c.refreshSubscription(signedFor("ann", "token:2")), "invalid")
+	w.expect("no key", c.refreshSubscription(Subscription{Token: "opaque"}), "invalid")
+	w.expect("not subscribed", c.refreshSubscription(signedFor("ann", "token:2")), "expired")
 	w.expect("no token", c.refreshSubscription(Subscription{Key: key}), "denied")
 	w.expect("no user", c.refreshSubscription(signedFor("", key)), "denied")
 	w.expect("other client", c.refreshSubscription(signedFor("ann", key, `"client":"other"`)), "denied")
