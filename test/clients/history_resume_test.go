@@ -31,3 +31,32 @@ func TestHistorySettingAlsoLimitsResuming(t *testing.T) {
 		present.Expect(key, `"new"`)
 	}
 }
+
+func TestEventSourceReconnectsWhereItMayNotResume(t *testing.T) {
+	t.Parallel()
+	n := startPageNode(t, "--namespace", `[{"prefix":"", "subscribe":"everybody"}, {"prefix":"meeting:", "history":"nobody"}]`)
+	const path = "/v1/sub?key=meeting:1&key=chat"
+	position := testkit.OpenStream(t, n.Public[0], path, "Accept", testkit.EventStreamType).ReadStart()
+	n.Push("meeting:1", `"hidden"`, "")
+	n.Push("chat", `"missed"`, "")
+
+	events := testkit.OpenStream(t, n.Public[0], path, "Accept", testkit.EventStreamType, "Last-Event-ID", position)
+	events.ReadStart()
+	events.ExpectLine("event: gap")
+	if m := events.Next(); !m.Gap || m.Key != "meeting:1" {
+		t.Fatalf("got %+v, want a gap notice for meeting:1", m)
+	}
+	events.Line() // the event's ID
+	events.Expect("chat", `"missed"`)
+	n.Push("meeting:1", `"new"`, "")
+	events.Line()
+	events.Expect("meeting:1", `"new"`)
+
+	// The parameter of the polyfills has the same effect.
+	lines := testkit.OpenStream(t, n.Public[0], "/v1/sub/meeting:1?lastEventId=0")
+	if m := lines.Next(); !m.Gap {
+		t.Fatalf("got %+v, want a gap notice", m)
+	}
+	n.Push("meeting:1", `"newest"`, "")
+	lines.Expect("meeting:1", `"newest"`)
+}
