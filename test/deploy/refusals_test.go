@@ -98,3 +98,14 @@ func TestNodeRefusesTheStoreOfAnotherEnvironment(t *testing.T) {
 		expectVerdict(t, 0, "works", staging...)
 	})
 }
+
+func TestRefusedNodeDoesNotClaimTheStore(t *testing.T) {
+	t.Parallel()
+	store := []string{"--store", "redis", "--redis.address", server.StartRedis(t).Addr, "--redis.allow-loss"}
+	// Without secrets, this node leaves no fingerprints, like a node of 0.12.0.
+	if err := testkit.StartNode(t, append(slices.Clone(store), "--auth", "token")...).Stop(); err != nil {
+		t.Fatal(err)
+	}
+	expectRefusal(t, "last served with", append(slices.Clone(store), "--api-keys", "backend:staging-9876543210")...)
+	expectVerdict(t, 0, "works", append(store, "--auth", "token", "--jwt.hmac-secret", "production-0123456789")...)
+}

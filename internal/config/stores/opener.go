@@ -82,12 +82,22 @@ func (o *Opener) tryOpen(ctx context.Context) error {
 	if err := checkNoUnfinishedCopy(ctx, o.Store); err != nil {
 		return err
 	}
-	if isShared {
-		if err := o.Driver.Server.node.Admit(ctx, shared); err != nil {
-			return err
-		}
+	if !isShared {
+		return o.Prepare(ctx, o.Store)
 	}
-	return o.Prepare(ctx, o.Store)
+
+	node := o.Driver.Server.node
+	if err := node.CheckStore(ctx, shared); err != nil {
+		return err
+	}
+	if err := o.Prepare(ctx, o.Store); err != nil {
+		return err
+	}
+	// Only a node that can start claims the store, or it would lock out the store's real owner.
+	if err := node.Admit(ctx, shared); errors.Is(err, store.ErrIncompatible) {
+		return err
+	}
+	return nil // After any other error, fingerprints.Run saves the fingerprints.
 }
 
 // recordFailure records the error of a failed attempt, and logs it if it has changed.
