@@ -88,7 +88,7 @@ func (c *copyStoreCmd) Run(ctx context.Context, app *kong.Kong) error {
 		return err
 	}
 	if result.OverLimit > 0 {
-		fmt.Fprintf(app.Stderr, "gopush: warning: the limits in %s allow fewer messages than are stored for %s; all were copied, but the next push to such a key removes its oldest messages\n",
+		fmt.Fprintf(app.Stderr, "gopush: warning: the limits in %s allow fewer messages than are stored for %s; all were copied, but the next push to such a key removes its oldest messages, unless the default limit spares them for a consumer group\n",
 			c.To, formatCount(result.OverLimit, "key"))
 	}
 	return printCopyResult(app.Stdout, result, time.Since(began))
