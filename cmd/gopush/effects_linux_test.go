@@ -102,7 +102,7 @@ var effects = map[string][]effect{
 		{"--addr=ws://$NODE/prefix", "GET /prefix", ""},
 		{"--after=$ID", "output: second", ""},
 		{"--count=2", "second", ""},
-		{"--token=$TOKEN", "token=", ""},
+		{"--token=$TOKEN", "Authorization: Bearer", ""},
 		{"--device=laptop", "device=laptop", "--token=$TOKEN"},
 		{"--heartbeat=90s", "heartbeat=90", ""},
 		{"--config=missing.toml", "errors: (?s).*missing.toml", ""},

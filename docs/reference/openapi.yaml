@@ -1587,7 +1587,7 @@ components:
     apiKey:
       type: http
       scheme: bearer
-      description: The secret of an API key. Local programs need none on a loopback listener.
+      description: The secret of an API key. Local programs need none while the node has no API keys.
     clientToken:
       type: http
       scheme: bearer

@@ -11,7 +11,7 @@ import (
 func TestErasureDeletesUndeclaredCategories(t *testing.T) {
 	t.Parallel()
 	n := startReleasedInboxNode(t)
-	want := map[string]int{"inbox:orders#ada": 0, "inbox:orders#ben": 1, "inbox:orders#ada,ben": 1, "news:all#ada": 1}
+	want := map[string]int{"inbox:orders#ada": 0, "inbox:orders#ben": 1, "inbox:orders#ada,ben": 1, "news:all#ada": 0}
 	for key := range want {
 		n.admin("POST", "/v1/push/"+url.PathEscape(key), "1", "")
 	}

@@ -20,7 +20,7 @@ import (
 func TestKeysOfAUserAreListedByPrefix(t *testing.T) {
 	t.Parallel()
 	a := startPersonalApp(t)
-	for _, key := range []string{"inbox:a%23ada", "inbox:b%23ada", "inbox:c%23ada", "inbox:a%23adam", "news:a%23ada"} {
+	for _, key := range []string{"inbox:a%23ada", "inbox:b%23ada", "inbox:c%23ada", "inbox:a%23adam", "news:a%23ada,ben"} {
 		a.Push(key, "1", "")
 	}
 	a.putStream("answer:1#ada", "1")

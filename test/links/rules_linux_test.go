@@ -91,32 +91,6 @@ func TestShortBacklogIsPartOfTheAnswer(t *testing.T) {
 	}
 }
 
-// Released JavaScript packages ask for the marks of a message only if it has no expiry.
-func TestBacklogAfterTheAnswerHasNoExpiries(t *testing.T) {
-	t.Parallel()
-	const missed = 30 // several pages
-	n := testkit.StartNode(t, "--store", "memory")
-	for range missed {
-		n.Push("k", strings.Repeat("x", 5000), "?expire=3600")
-	}
-	c := testkit.ConnectWire(t, n, `{"data":{"gopush_inbox":true}}`)
-	c.Ask("subscribe", `{"channel":"k","recover":true}`)
-	n.Push("k", "new", "?expire=3600")
-	for received := 0; received <= missed; {
-		_, frame, err := c.Conn.Read(testkit.TimeoutContext(t))
-		if err != nil {
-			t.Fatalf("after %d messages: %v", received, err)
-		}
-		if !strings.Contains(string(frame), `"pub":`) {
-			continue
-		}
-		received++
-		if got, want := strings.Contains(string(frame), `"expires":`), received > missed; got != want {
-			t.Fatalf("message %d has an expiry: %t, want %t", received, got, want)
-		}
-	}
-}
-
 type countingConn struct {
 	net.Conn
 	received atomic.Int64

@@ -12,7 +12,7 @@ func EntriesWithoutPath() map[string][]string {
 			entries("GET ", "/1/server/get /2/server/get /server/get /1/time/get /time/get /v1/webpush /up /readyz /live.js /live-recorder.js /gopush.js"),
 			entries("HEAD ", "/1/server/get /2/server/get /server/get /1/time/get /time/get /readyz /live.js /live-recorder.js /gopush.js"),
 			entries("Centrifuge ", "id send unsubscribe"),
-			entries("package ", "feature/acme"),
+			entries("package ", "feature/acme feature/signals"),
 			entries("Pusher ", "pusher:ping pusher:unsubscribe"),
 			entries("Redis ", "auth hello echo ping quit reset role select time info unsubscribe sunsubscribe punsubscribe"),
 			entries("Redis ", "command config|help memory|help pubsub|help xgroup|help xinfo|help"),
@@ -32,7 +32,7 @@ func EntriesWithoutPath() map[string][]string {
 			entries("Pusher pusher_internal:", "subscription_succeeded"),
 		),
 		"it has the handler of a GET request that has a path":                              entries("HEAD ", "/1/msg/get /msg/get"),
-		"it only omits the payloads from the answer to a command that has a path":          entries("Centrifuge ", "gopush_brief"),
+		"it only leaves out a part of the answer to a command that has a path":             entries("Centrifuge ", "gopush_brief gopush_resume"),
 		"no client reads it, and TestOneUserCannotFillTheStore checks its share":           entries("stored ", "claims deadlines events last_seen"),
 		"no client reads it, and TestErasureDeletesWaitingClientEvents checks its erasure": entries("Pusher pusher:", "webhooks"),
 	}
