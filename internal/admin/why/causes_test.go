@@ -39,6 +39,7 @@ func TestVerdictKeepsItsCause(t *testing.T) {
 		unwanted string
 	}{
 		"ID ahead, default lifetime": {func(f *why.Facts) {
+			f.Leaps = []why.Leap{leap}
 			f.Policy.Expire, f.Stored[1].Expires = time.Hour, afterNoon(time.Hour-lead)
 			f.Records = []records.Record{subscriptionOf("ada", -2*time.Second, received)}
 		}, why.Late, "7 s late", "perhaps"},
@@ -58,7 +59,12 @@ func TestVerdictKeepsItsCause(t *testing.T) {
 			f.Policy.Expire, f.Stored[1].Expires = 30*time.Second, afterNoon(25*time.Second)
 			f.Records = []records.Record{subscriptionOf("ada", -2*time.Second, received)}
 		}, why.Delivered, "", "late"},
+		"a push that shortens a long lifetime": {func(f *why.Facts) {
+			f.Policy.Expire, f.Stored[1].Expires = time.Hour, afterNoon(time.Hour-lead)
+			f.Records = []records.Record{subscriptionOf("ada", -2*time.Second, received)}
+		}, why.Delivered, "", "late"},
 		"an edit keeps its expiry": {func(f *why.Facts) {
+			f.Leaps = []why.Leap{leap}
 			f.Policy.Expire, f.Stored[1].Expires = time.Hour, afterNoon(time.Hour-lead)
 			f.Stored[1].First = message.IDAt(afterNoon(-lead))
 			f.Records = []records.Record{subscriptionOf("ada", -2*time.Second, received)}

@@ -19,13 +19,6 @@ type Leap struct {
 	Last  int64     `json:"last"`
 }
 
-const (
-	// maxLead is how far an ID can be ahead of the clock after one restart.
-	maxLead = 15 * time.Second
-	// longLifetime is a lifetime that a push hardly ever shortens by less than maxLead.
-	longLifetime = 10 * time.Minute
-)
-
 // earliestPush returns the earliest time at which the given ID can have been assigned, as far as
 // f.Leaps shows. It ignores a lead that is too small to hide a late delivery.
 func (f *Facts) earliestPush(id int64) time.Time {
@@ -47,16 +40,13 @@ func (f *Facts) timePush(m *target) {
 	}
 
 	// The expiry comes from the clock, so it shows the time of a push with the default lifetime.
-	// That is a guess, because the lifetime is not stored. It is wrong, by less than maxLead, if the
-	// push has asked for a slightly shorter one. An edit keeps the expiry of the original.
+	// The lifetime is not stored, and a push may ask for a slightly shorter one, so the expiry counts
+	// only within a known leap. An edit keeps the expiry of the original.
 	if m.stored == nil || m.firstID() != m.id || f.Policy.Expire == 0 {
 		return
 	}
-	byExpiry, limit := m.stored.Expires.Add(-f.Policy.Expire), m.earliest
-	if f.Policy.Expire >= longLifetime {
-		limit = inID.Add(-maxLead)
-	}
-	if !byExpiry.Before(limit) && inID.Sub(byExpiry) > lateThreshold {
+	byExpiry := m.stored.Expires.Add(-f.Policy.Expire)
+	if !byExpiry.Before(m.earliest) && inID.Sub(byExpiry) > lateThreshold {
 		m.pushed, m.earliest = byExpiry, byExpiry
 	}
 }
