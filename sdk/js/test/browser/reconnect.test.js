@@ -2,14 +2,7 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { describe, test } from "node:test";
 import { connect } from "../../dist/browser/index.js";
-import {
-  connect as connectBackend,
-  node,
-  range,
-  setup,
-  uniqueKey,
-  until,
-} from "../server/support.js";
+import { connect as connectBackend, node, range, uniqueKey, until } from "../server/support.js";
 
 const clients = new URL("../../../../test/clients/centrifuge/", import.meta.url);
 const WebSocket = createRequire(clients)("ws");

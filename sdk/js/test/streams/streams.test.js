@@ -4,14 +4,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, test } from "node:test";
 import { connect } from "../../dist/browser/index.js";
-import {
-  connect as connectBackend,
-  node,
-  range,
-  setup,
-  uniqueKey,
-  until,
-} from "../server/support.js";
+import { connect as connectBackend, node, range, uniqueKey, until } from "../server/support.js";
 import "./account.js";
 
 const backend = connectBackend();
