@@ -286,9 +286,10 @@ func (m *liveModel) commit() {
 		forms += `<li class="form">` + text + form + `</li>`
 		plain += `<li class="plain">` + text + `<input name="text" autocomplete="off"></li>`
 	}
-	board := region("previews", m.counter()+`<ul id="open">`+columns[0]+`</ul><ul id="done">`+columns[1]+`</ul>`)
-	lists := `<gopush-live id="lists" token="TOKEN(other)"><ul>` + forms + `</ul><ol>` + plain + `</ol></gopush-live>`
-	notes := `<gopush-live id="notes" token="TOKEN(notes)">` + m.renderNote(0) + m.renderNote(1) +
+	// Scripts stand in for the user here, so their changes would count as traces.
+	board := region(`previews reload="off"`, m.counter()+`<ul id="open">`+columns[0]+`</ul><ul id="done">`+columns[1]+`</ul>`)
+	lists := `<gopush-live id="lists" reload="off" token="TOKEN(other)"><ul>` + forms + `</ul><ol>` + plain + `</ol></gopush-live>`
+	notes := `<gopush-live id="notes" reload="off" token="TOKEN(notes)">` + m.renderNote(0) + m.renderNote(1) +
 		fmt.Sprintf(`<form><input name="place" autocomplete="off"></form><aside id="tip">Tip %d</aside></gopush-live>`, m.version)
 	m.set(func(b *liveBackend) { b.body = notes + board + lists })
 }

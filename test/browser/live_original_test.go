@@ -106,7 +106,7 @@ func TestLiveEstimateGetsTheNoticeOnlyIfTheDataHasChanged(t *testing.T) {
 		s := startLiveSite(t, liveBackend{
 			header: http.Header{"Cache-Control": {"no-store"}},
 			head:   `<script>probe.hide(true)</script>`,
-			body:   region("", `<p>first</p><div><h2>Export</h2><b>Running</b></div><form></form>`) + `<script>$("form").innerHTML = "<ul><li>Bold</ul>"</script>`,
+			body:   region(`reload="off"`, `<p>first</p><div><h2>Export</h2><b>Running</b></div><form></form>`) + `<script>$("form").innerHTML = "<ul><li>Bold</ul>"</script>`,
 			claims: jwt.MapClaims{"iat": float64(time.Now().UnixMilli()) / 1000},
 		})
 		p := b.browse(t, s.url)
