@@ -15,7 +15,7 @@ const singleTag = `<script nonce="n" src="/gopush/live-recorder.js" data-import=
 // Each case changes an untouched page, and then the page of a user who is typing.
 func TestLivePageReloadsForScriptsThatRunOnce(t *testing.T) {
 	const (
-		content = firstState + `<input><ul><li id="row-0"><button data-url="/0"></button></li></ul>` +
+		content = firstState + `<input><ul><li id="row-0"><button data-url="/0" data-csrf="0"></button></li></ul>` +
 			`<table><tr><th>Name<tr><td>0</table><h2>0 selected</h2><script>token = "0123456789abcdefghij0"; count = 0</script>`
 
 		jQuery  = `window.jQuery = {};`
@@ -31,6 +31,7 @@ func TestLivePageReloadsForScriptsThatRunOnce(t *testing.T) {
 		text   = change{`<h2>`, `<h2>%d`}
 		code   = change{`count = `, `count = %d`}
 		secret = change{`token = "`, `token = "%d`}
+		csrf   = change{`data-csrf="`, `data-csrf="%d`}
 	)
 	type page struct {
 		attribute, script  string
@@ -49,6 +50,7 @@ func TestLivePageReloadsForScriptsThatRunOnce(t *testing.T) {
 		"attribute reload":           {"reload", "", row, true, true},
 		"data":                       {"", jQuery, data, true, false},
 		"data of a widget":           {"", widget, data, true, true},
+		"new token in the data":      {"", jQuery + widget, csrf, false, false},
 		"plain table":                {"", jQuery, cell, false, false},
 		"sortable table":             {"", `$("th").tabIndex = 0; $("th").title = "Sort"`, cell, true, true},
 		"plain text":                 {"", jQuery, text, false, false},

@@ -3,6 +3,7 @@
 
 export const csrfFields =
   "input[type=hidden]:is([name*=csrf i], [name*=xsrf i], [name*=token i], [name*=nonce i])";
+export const tokenName = /csrf|xsrf|token|nonce/;
 
 /** @type {WeakMap<Element, string>} */
 const csrfValues = new WeakMap();
