@@ -110,10 +110,12 @@ func TestLiveEstimateGetsTheNoticeOnlyIfTheDataHasChanged(t *testing.T) {
 			claims: jwt.MapClaims{"iat": float64(time.Now().UnixMilli()) / 1000},
 		})
 		p := b.browse(t, s.url)
-		s.set(func(b *liveBackend) { b.claims = nil })
 		if hasChanged {
 			s.change("<b>Running</b>", "")
 		}
+		// The next token has only the second, and arrives after that second has ended.
+		s.set(func(b *liveBackend) { b.claims = jwt.MapClaims{"iat": time.Now().Unix()} })
+		p.evaluate(`{ const { now } = Date; Date.now = () => now() + 2000 }`)
 		p.evaluate(`addEventListener("gopush-refresh", () => probe.isApplied = true); probe.hide(false)`)
 		p.awaitLive(`probe.isApplied && String(probe.warnings).includes("Load the recorder")`)
 
