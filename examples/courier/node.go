@@ -40,7 +40,8 @@ func startNode(dir, pushService string) (*node, error) {
 	return n, n.start()
 }
 
-// start starts the process, and waits until it is ready. It keeps the addresses of an earlier start.
+// start starts the process, and waits until it is ready. It keeps the addresses of an earlier
+// start.
 func (n *node) start() error {
 	cmd := exec.Command(cmp.Or(os.Getenv("EXAMPLE_GOPUSH"), "bin/gopush"), "serve", "--config", filepath.Join(n.dir, "gopush.toml"))
 	cmd.Env = []string{

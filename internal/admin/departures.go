@@ -11,8 +11,8 @@ import (
 	"gopush/internal/store"
 )
 
-// nodeSet has an item for each node that has served clients. Its value is empty while the node is in
-// the cluster, and then the time at which another node has missed it, in the format of RFC 3339.
+// nodeSet has an item for each node that has served clients. Its value is empty while the node is
+// in the cluster, and then the time at which another node has missed it, in the format of RFC 3339.
 const nodeSet = "why:nodes"
 
 // departures remembers when nodes have left the cluster, because their connection records leave

@@ -184,8 +184,8 @@ type keyReport struct {
 	more          bool // the key has older messages
 }
 
-// maxConcurrentKeys limits the keys that one report examines at a time. Each may wait for a node that
-// does not answer, and holds up to maxReadSize.
+// maxConcurrentKeys limits the keys that one report examines at a time. Each may wait for a node
+// that does not answer, and holds up to maxReadSize.
 const maxConcurrentKeys = 4
 
 // addMessages adds the keys and their newest messages, including those that are known to be gone.

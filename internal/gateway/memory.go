@@ -12,9 +12,9 @@ import (
 )
 
 // The setting max_memory_bytes limits the total memory of all connections: pending output,
-// incomplete input, requests in progress, pages read for catch-up, and long texts from tokens. Above
-// the limit, the largest connections are closed until the total is below it. A small connection is
-// never closed while a larger one exists.
+// incomplete input, requests in progress, pages read for catch-up, and long texts from tokens.
+// Above the limit, the largest connections are closed until the total is below it. A small
+// connection is never closed while a larger one exists.
 //
 // Connections without a credential (peers.go) are closed first while they use more than an
 // eighth of the limit. So they cannot displace subscribers, and connecting clients are not closed
@@ -52,9 +52,9 @@ func (mg *memoryGuard) AddExtra(c *conn, bytes int) {
 	mg.Update(c)
 }
 
-// Resize accounts for a text that is kept for c, such as the claim info of its token, and whose size
-// changes from one number of bytes to another. A text of the usual size is not counted, because the
-// accounting itself needs memory.
+// Resize accounts for a text that is kept for c, such as the claim info of its token, and whose
+// size changes from one number of bytes to another. A text of the usual size is not counted,
+// because the accounting itself needs memory.
 func (mg *memoryGuard) Resize(c *conn, from, to int) {
 	if change := countedSize(to) - countedSize(from); change != 0 {
 		mg.AddExtra(c, change)

@@ -192,8 +192,8 @@ func runPipeline(t *testing.T, r *rand.Rand, flags flags) error {
 	return nil
 }
 
-// While requests wait, reading stays paused. The engine "net" reads as soon as a pause ends, so even
-// a short interruption would let the input grow with each request.
+// While requests wait, reading stays paused. The engine "net" reads as soon as a pause ends, so
+// even a short interruption would let the input grow with each request.
 func TestWaitingFramesKeepReadingPaused(t *testing.T) {
 	t.Parallel()
 	f := newFakeLoop(t.Fatalf)

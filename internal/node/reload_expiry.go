@@ -7,8 +7,8 @@ import (
 	"gopush/internal/namespace"
 )
 
-// logShorterExpiry warns if a reload shortens the lifetime of any key's messages. A message gets its
-// expiry when it is pushed, but an operator may shorten the lifetime in order to free space.
+// logShorterExpiry warns if a reload shortens the lifetime of any key's messages. A message gets
+// its expiry when it is pushed, but an operator may shorten the lifetime in order to free space.
 func logShorterExpiry(log *slog.Logger, before, after *namespace.Table) {
 	var prefixes []string
 	for _, table := range []*namespace.Table{before, after} {

@@ -226,8 +226,8 @@ func TestWhyCommand(t *testing.T) {
 	}
 }
 
-// If a key's messages have expired, the key is not mistyped. The report about a user says which keys
-// it leaves out.
+// If a key's messages have expired, the key is not mistyped. The report about a user says which
+// keys it leaves out.
 func TestWhyCommandWithoutStoredMessages(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

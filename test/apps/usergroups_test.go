@@ -181,7 +181,8 @@ func TestOneUserCannotTakeAllGroupsOfARoom(t *testing.T) {
 	}
 }
 
-// A visitor has no user. A public live page, for example, prints a token that lists the page's keys.
+// A visitor has no user. A public live page, for example, prints a token that lists the page's
+// keys.
 func TestVisitorGetsNoSharedGroup(t *testing.T) {
 	t.Parallel()
 	const namespaces = `[{"prefix":"token:","subscribe":"token"},{"prefix":"news:","subscribe":"everybody"}]`

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// These tests check when a page reloads without being told to, and when it shows the notice instead.
+// These tests check when a page reloads without being told to, and when it shows the notice
+// instead.
 
 // singleTag is the tag of the manual.
 const singleTag = `<script nonce="n" src="/gopush/live-recorder.js" data-import="/gopush/live.js"></script>`

@@ -22,7 +22,8 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// pipelineDelay is the time that the store and the hooks take, so that commands queue up behind them.
+// pipelineDelay is the time that the store and the hooks take, so that commands queue up behind
+// them.
 const pipelineDelay = time.Millisecond
 
 const pipelineConfig = `

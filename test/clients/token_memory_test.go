@@ -10,7 +10,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// Whatever a connection keeps of its tokens counts towards max_memory_bytes, for as long as it is kept.
+// Whatever a connection keeps of its tokens counts towards max_memory_bytes, for as long as it is
+// kept.
 func TestLongClaimsCountAsMemory(t *testing.T) {
 	t.Parallel()
 	const size = 30_000

@@ -212,9 +212,9 @@ func (a *Access) IsCutOff(key string) bool {
 	return a != nil && (matches(a.PersonalPrefix) || slices.ContainsFunc(a.Namespaces.PersonalPrefixes(), matches))
 }
 
-// IsSurelyCutOff reports whether key ends in ":", and is what remains of a prefix such as "orders:#"
-// in a URL whose "#" was not escaped. Nobody means such a key, whereas "news" may well be a key
-// alongside "news#". It is false if a is nil, and does not allocate.
+// IsSurelyCutOff reports whether key ends in ":", and is what remains of a prefix such as
+// "orders:#" in a URL whose "#" was not escaped. Nobody means such a key, whereas "news" may well
+// be a key alongside "news#". It is false if a is nil, and does not allocate.
 func (a *Access) IsSurelyCutOff(key string) bool {
 	if a == nil || !strings.HasSuffix(key, ":") {
 		return false

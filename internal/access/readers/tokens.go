@@ -27,8 +27,8 @@ func CheckWasOpen(ctx context.Context, items store.Items) error {
 	return err
 }
 
-// PredictWasOpen is like CheckWasOpen for a store that no node has opened. The function peek returns
-// the items of a set.
+// PredictWasOpen is like CheckWasOpen for a store that no node has opened. The function peek
+// returns the items of a set.
 func PredictWasOpen(peek func(set string) ([]store.Item, error)) error {
 	items, err := peek(readersSet)
 	var last Settings

@@ -13,8 +13,8 @@ var (
 )
 
 // Decode returns the PEM blocks in text, and the number of further blocks that are damaged or
-// incomplete. Unlike pem.Decode, it accepts blocks that are indented, or whose line ends are escaped
-// or have become spaces.
+// incomplete. Unlike pem.Decode, it accepts blocks that are indented, or whose line ends are
+// escaped or have become spaces.
 func Decode(text string) (blocks []*pem.Block, damaged int) {
 	lines := boundary.ReplaceAllString(escapedLineEnd.ReplaceAllString(text, "\n"), "\n$1\n")
 	for block, rest := pem.Decode([]byte(lines)); block != nil; block, rest = pem.Decode(rest) {

@@ -99,7 +99,8 @@ func (s *Service) sendBatch(ctx context.Context) {
 	s.addUnreached(missing)
 }
 
-// takeBatch returns the argument of Config.Refresh. It may be called only after a signal of isFilled.
+// takeBatch returns the argument of Config.Refresh. It may be called only after a signal of
+// isFilled.
 func (s *Service) takeBatch() (keys []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
