@@ -42,7 +42,7 @@ var fixedLifetimes = map[string]time.Duration{
 // unusedFeatures lists the features of package itemsets whose items the test never sees.
 var unusedFeatures = []string{
 	// These features keep a few items for the whole cluster.
-	"access/backends", "channel", "feature/acme", "feature/outbox", "store",
+	"access/backends", "admin", "channel", "feature/acme", "feature/outbox", "feature/signals", "store",
 	// These need a refused event, a full store or data of 0.5.0.
 	"feature/events", "feature/versions",
 	// The app has no clients of Redis or Pusher.

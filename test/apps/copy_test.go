@@ -160,7 +160,7 @@ func TestKilledCopyIsRefusedByNodesAndCanBeRepeated(t *testing.T) {
 	n := from.start(t, "--auth", "token")
 	n.RegisterToken("guarded", "")
 	stopNode(n)
-	n = from.start(t)
+	n = from.start(t, "--auth", "none")
 	for i := range 5 {
 		n.PushBatch(fmt.Sprint("filler", i), 1000)
 	}
