@@ -45,7 +45,7 @@ func TestDocsScriptsResumeAfterACrash(t *testing.T) {
 		n.Push("scores:final", `{"text":"hi"}`, "")
 		var tabs []*tab
 		for _, script := range []string{docsProgram(t, "websocket.js"), testkit.DocsBlock(t, "docs/start/clients.md", "js events")} {
-			p := b.newTab(t)
+			p := b.browse(t, serveEmptyPage(t).URL)
 			p.paste(withAddress(t, script, addr))
 			p.expectPrinted(`ID {"text":"hi"}`)
 			tabs = append(tabs, p)
@@ -71,7 +71,7 @@ func TestDocsScriptsReportAGapOnce(t *testing.T) {
 		)
 		var tabs []*tab
 		for _, script := range []string{docsProgram(t, "websocket.js"), docsProgram(t, "fetch.js"), testkit.DocsBlock(t, "docs/start/clients.md", "js events")} {
-			p := b.newTab(t)
+			p := b.browse(t, serveEmptyPage(t).URL)
 			p.paste(withAddress(t, changes.Replace(script), n.Public[0]))
 			p.expectPrinted("gap")
 			tabs = append(tabs, p)
@@ -150,7 +150,7 @@ func TestDocsProxiesKeepEventSourceAlive(t *testing.T) {
 			testenv.Program(t, name)
 			forEachBrowser(t, func(t *testing.T, b *browser) {
 				addr := testenv.FreeAddress(t)
-				n := testkit.StartNode(t, "--public", addr)
+				n := testkit.StartNode(t, "--public", addr, "--public-without-auth")
 				stream := "http://" + run(t, addr).Addr + "/v1/sub/k.json"
 				p := b.browse(t, serveEmptyPage(t).URL)
 				p.paste(`var opened = 0, source = new EventSource(` + quoteJS(stream) + `, {withCredentials: true});
@@ -167,7 +167,7 @@ func TestDocsProxiesKeepEventSourceAlive(t *testing.T) {
 				p.await(`opened > 1`)
 				elsewhere := testkit.StartNodeIn(t, n.Dir) // the browser cannot reach this node
 				elsewhere.Push("k.json", "missed", "")
-				elsewhere.Restart("--public", addr)
+				elsewhere.Restart("--public", addr, "--public-without-auth")
 				p.expectPrinted("subscribed", "missed")
 			})
 		})
