@@ -12,8 +12,8 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// This test measures the rows of the guide's table "What refreshes cost", and logs them. It checks
-// only what does not depend on the machine's speed.
+// This test measures what refreshes cost the guide's app, and logs the figures. It checks only what
+// does not depend on the machine's speed.
 func TestYourAppWithManyPages(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
