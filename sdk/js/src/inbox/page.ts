@@ -90,7 +90,9 @@ export class Page {
     // A script can load a page on an unattended desk. Only the input in the previous document
     // distinguishes that from a link or a form, but another site does not pass its input on.
     const referrer = document.referrer.startsWith("http") ? toAddress(document.referrer) : "";
-    const isReload = load?.type === "reload" || referrer === this.#address;
+    // A form, such as that of a sign-in, often redirects to its own address.
+    const isReload =
+      load?.type === "reload" || (referrer === this.#address && !load?.redirectCount);
     const isForeign = document.referrer && !document.referrer.startsWith(`${location.origin}/`);
     const stored = tryStorage(() => sessionStorage.getItem(activityItem));
     this.#activeAt = isReload || (stored && !isForeign) ? Number(stored ?? 0) : toDate(0);
