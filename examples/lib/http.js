@@ -68,6 +68,7 @@ async function bundle(file) {
     entryPoints: [fileURLToPath(file)],
     bundle: true,
     format: "esm",
+    define: { "process.env.NODE_ENV": '"production"' }, // React's development build is much slower.
     write: false,
   });
   return outputFiles[0].contents;

@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // awaitInbox waits until the frame of a device shows the given badge and newest notification.
@@ -130,4 +132,26 @@ func TestInboxExample(t *testing.T) {
 		phone.awaitText(".gopush-list", "Your parcel has been delivered")
 		p.awaitList("#receipts small", "has not read 3", "has not received 1", "has everything")
 	})
+}
+
+func TestInboxExampleSendsOnceForADoubleClick(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		p := b.browse(t, startExample(t, "inbox"))
+		p.awaitInbox("phone", "0", "“The teapot holds 2 cups.”")
+		p.doubleClickWith("Send", 0)
+		p.awaitText("#receipts", "has not read")
+		p.fill("#text", "The last one")
+		p.press("Enter")
+		p.awaitInbox("phone", "2", "The last one")
+	})
+}
+
+// React's development build needs several times the processor time for a burst of notifications.
+func TestInboxExampleHasReactsProductionBuild(t *testing.T) {
+	t.Parallel()
+	testenv.Slow(t)
+	script := testkit.DoHTTP(t, "GET", startExample(t, "inbox")+"/device.jsx", "").Body
+	if !strings.Contains(script, "react-dom-client.production") {
+		t.Error("the script of the app lacks React's production build")
+	}
 }

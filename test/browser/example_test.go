@@ -1,12 +1,19 @@
 package browser
 
 import (
+	"bytes"
 	"encoding/base64"
 	"flag"
+	"fmt"
+	"io"
 	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"gopush/internal/testkit"
@@ -27,6 +34,76 @@ func startExample(t *testing.T, name string, variables ...string) string {
 	testkit.SetProcessGroup(cmd)
 	testkit.StartProcess(t, cmd).AwaitSubstring(" is at http://" + addr)
 	return "http://" + addr
+}
+
+// exampleNetwork is the network between a page and an example's backend and node.
+type exampleNetwork struct {
+	url           string // of the page
+	backend, node *testkit.FaultProxy
+}
+
+// newExampleNetwork puts proxies in front of an example. The argument session is a response of the
+// backend with the node's URL.
+func newExampleNetwork(t *testing.T, backendURL, session string) *exampleNetwork {
+	t.Helper()
+	_, rest, _ := strings.Cut(session, `"url":"http://`)
+	nodeAddr, _, ok := strings.Cut(rest, `"`)
+	if !ok {
+		t.Fatalf("the response %s lacks the node's URL", session)
+	}
+	node := testkit.NewFaultProxy(t, nodeAddr)
+
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(backendURL, "http://")})
+	proxy.ModifyResponse = func(response *http.Response) error {
+		defer response.Body.Close()
+		body, err := io.ReadAll(response.Body)
+		response.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(nodeAddr), []byte(node.Addr()))))
+		response.Header.Del("Content-Length")
+		return err
+	}
+	backend := testkit.NewFaultProxy(t, strings.TrimPrefix(serveHandler(t, proxy), "http://"))
+	return &exampleNetwork{"http://" + backend.Addr(), backend, node}
+}
+
+// inFirstBrowser runs a slow test in Chromium only.
+func inFirstBrowser(t *testing.T, test func(t *testing.T, b *browser)) {
+	testenv.Slow(t)
+	t.Parallel()
+	b := browsers[0]
+	launch := b.command(t)
+	b.once.Do(func() { b.startErr = b.start(launch) })
+	if b.startErr != nil {
+		t.Fatalf("start %s: %v\n%s", b.name, b.startErr, &b.output)
+	}
+	test(t, b)
+}
+
+// doubleClickWith clicks twice on the same spot, with a pause in milliseconds.
+func (p *tab) doubleClickWith(name string, pause int) {
+	p.t.Helper()
+	p.moveTo(name)
+	down, up := jsonObject{"type": "pointerDown", "button": 0}, jsonObject{"type": "pointerUp", "button": 0}
+	p.perform("pointer", down, up, jsonObject{"type": "pause", "duration": pause}, down, up)
+}
+
+// pressOn gives an element the focus, and presses Enter.
+func (p *tab) pressOn(selector string) {
+	p.t.Helper()
+	p.await(fmt.Sprintf(`(document.querySelector(%s).focus(), true)`, quoteJS(selector)))
+	p.press("Enter")
+}
+
+// awaitField waits until a field has exactly the given text.
+func (p *tab) awaitField(selector, text string) {
+	p.t.Helper()
+	p.await(fmt.Sprintf(`document.querySelector(%s).value === %s`, quoteJS(selector), quoteJS(text)))
+}
+
+// awaitEndOf waits until an element that scrolls shows the end of its descendant last.
+func (p *tab) awaitEndOf(scroller, last string) {
+	p.t.Helper()
+	p.await(fmt.Sprintf(`((s, l) => s.scrollHeight > s.clientHeight + 100 && l.getBoundingClientRect().bottom <= s.getBoundingClientRect().bottom + 1)
+		(document.querySelector(%s), document.querySelector(%s))`, quoteJS(scroller), quoteJS(last)))
 }
 
 // saveScreenshot replaces an image file of the repository, if the flag -screenshots is set.

@@ -5,9 +5,15 @@ export function byID(id) {
   return /** @type {HTMLElement} */ (document.getElementById(id));
 }
 
+const offline = "There is no connection.";
+
+/** @type {Record<string, string>} the message of a GopushError is meant for developers */
+const textsByCode = { offline, token_failed: offline, unauthorized: "Please sign in." };
+
 /** @param {unknown} error null or undefined removes the previous problem */
 export function showProblem(error) {
-  byID("problem").textContent = Object(error).message ?? "";
+  const { code, message = "" } = Object(error);
+  byID("problem").textContent = code ? (textsByCode[code] ?? `That has failed: ${code}.`) : message;
 }
 
 /**
@@ -23,7 +29,7 @@ export async function callBackend(path, body) {
         body: JSON.stringify(body),
       }
     : {};
-  const response = await fetch(path, options);
+  const response = await fetch(path, options).catch(() => Promise.reject(new Error(offline)));
   const result = await response.json();
   if (!response.ok) {
     throw new Error(result.error);
