@@ -58,11 +58,14 @@ func (db *database) addComment(author, text string) (id int) {
 	return b.lastID
 }
 
-// deleteComment deletes a comment if the user is its author.
-func (db *database) deleteComment(user string, id int) {
+// deleteComment deletes a comment if the user is its author, and reports whether it did.
+func (db *database) deleteComment(user string, id int) bool {
 	db.mu.Lock()
 	defer db.mu.Unlock()
+
+	count := len(db.board.Comments)
 	db.board.Comments = slices.DeleteFunc(db.board.Comments, func(c comment) bool { return c.ID == id && c.Author == user })
+	return len(db.board.Comments) < count
 }
 
 func (db *database) cheer() {

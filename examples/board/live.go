@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"log"
 	"time"
 
@@ -14,6 +15,10 @@ const boardKey = "board:1"
 type live struct {
 	signals       *client.Publisher // never retries, because pages correct themselves
 	notifications *client.Publisher // retries while the node is down
+
+	// jobs change the bells, one after the other, like a real app's job queue. If it is full, the
+	// next request waits.
+	jobs chan func(context.Context) error
 }
 
 func newLive(cfg client.PublisherConfig) (*live, error) {
@@ -28,7 +33,16 @@ func newLive(cfg client.PublisherConfig) (*live, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &live{signals, notifications}, nil
+
+	l := &live{signals, notifications, make(chan func(context.Context) error, 1000)}
+	go func() {
+		for job := range l.jobs {
+			if err := job(context.Background()); err != nil {
+				log.Print("A bell has missed a change: ", err)
+			}
+		}
+	}()
+	return l, nil
 }
 
 // token returns a token with which the user's page can subscribe to the board and the user's inbox.
@@ -58,9 +72,27 @@ type notification struct {
 	URL   string `json:"url"`
 }
 
-// notify adds a notification to the user's bell. It blocks while the node is down.
+// notify adds a notification to the user's bell.
 func (l *live) notify(user string, n notification) {
-	if _, err := l.notifications.PushJSON(context.Background(), "inbox:#"+user, n); err != nil {
-		log.Print("A notification is lost: ", err)
+	l.jobs <- func(ctx context.Context) error {
+		_, err := l.notifications.PushJSON(ctx, "inbox:#"+user, n)
+		return err
+	}
+}
+
+// withdraw deletes the notification about a URL from the user's bell.
+func (l *live) withdraw(user, url string) {
+	l.jobs <- func(ctx context.Context) error {
+		for m, err := range l.notifications.Messages(ctx, "inbox:#"+user, client.Range{Reverse: true}) {
+			if err != nil {
+				return err
+			}
+			var n notification
+			if json.Unmarshal(m.Payload(), &n) == nil && n.URL == url {
+				_, err := l.notifications.DeleteMessages(ctx, "inbox:#"+user, m.ID)
+				return err
+			}
+		}
+		return nil
 	}
 }

@@ -14,9 +14,10 @@ import (
 	"time"
 
 	"gopush/client"
+	element "gopush/sdk/js/src/live"
 )
 
-//go:embed pages.tmpl style.css
+//go:embed pages.tmpl style.css public
 var files embed.FS
 
 type app struct {
@@ -46,6 +47,8 @@ func newHandler(n *node, exportTime time.Duration) (http.Handler, error) {
 	mux := http.NewServeMux()
 	mux.Handle("/gopush/", http.StripPrefix("/gopush", proxy))
 	mux.Handle("GET /style.css", http.FileServerFS(files))
+	mux.Handle("GET /public/forms.js", http.FileServerFS(files))
+	mux.HandleFunc("GET /static/live-recorder.js", serveRecorder)
 	mux.HandleFunc("GET /{$}", a.servePage)
 	mux.HandleFunc("POST /session", setSession)
 	mux.Handle("GET /push-token", signedIn(a.serveBellToken))
@@ -58,6 +61,11 @@ func newHandler(n *node, exportTime time.Duration) (http.Handler, error) {
 	mux.Handle("POST /node/stop", signedIn(a.stopNode))
 	mux.Handle("POST /node/start", signedIn(a.restartNode))
 	return http.NewCrossOriginProtection().Handler(mux), nil
+}
+
+// serveRecorder stands in for the copy of the recorder that a real app has among its static files.
+func serveRecorder(w http.ResponseWriter, r *http.Request) {
+	http.ServeContent(w, r, "live-recorder.js", time.Time{}, strings.NewReader(element.Recorder))
 }
 
 // change returns a handler that applies a form, and then reports the change to all open pages.
@@ -108,16 +116,20 @@ func (a *app) addComment(r *http.Request) {
 	id := a.db.addComment(author, text)
 	for _, user := range members() {
 		if user != author {
-			go a.live.notify(user, notification{Title: author + " has written a comment", Body: text, URL: fmt.Sprint("/#comment-", id)})
+			a.live.notify(user, notification{Title: author + " has written a comment", Body: text, URL: commentURL(id)})
 		}
 	}
 }
 
 func (a *app) deleteComment(r *http.Request) {
-	if id, err := strconv.Atoi(r.PathValue("id")); err == nil {
-		a.db.deleteComment(currentUser(r), id)
+	if id, err := strconv.Atoi(r.PathValue("id")); err == nil && a.db.deleteComment(currentUser(r), id) {
+		for _, user := range members() {
+			a.live.withdraw(user, commentURL(id))
+		}
 	}
 }
+
+func commentURL(id int) string { return fmt.Sprint("/#comment-", id) }
 
 func (a *app) startExport(r *http.Request) {
 	if id, ok := a.db.startExport(currentUser(r)); ok {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"net"
 	"net/http"
 	"slices"
@@ -31,7 +32,8 @@ func setSession(w http.ResponseWriter, r *http.Request) {
 func signedIn(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if currentUser(r) == "" {
-			http.Error(w, "Sign in first.", http.StatusUnauthorized)
+			w.WriteHeader(http.StatusUnauthorized)
+			fmt.Fprint(w, `<!doctype html><a href="/">Sign in</a> first.`)
 			return
 		}
 		next(w, r)

@@ -11,26 +11,34 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
+// startBoard starts the example, and returns its process and its address. Its node keeps its files
+// in the folder temp, and listens on the address public.
+func startBoard(t *testing.T, temp, public string) (*exec.Cmd, string) {
+	t.Helper()
+	needSDKProject(t) // The node then has the bell.
+	program, addr := filepath.Join(t.TempDir(), "board"), testenv.FreeAddress(t)
+	testkit.RunToEnd(t, exec.Command("go", "build", "-o", program, "../../examples/board"))
+	_, port, _ := net.SplitHostPort(addr)
+	// Both users must act before an export ends, which takes a while in a busy browser.
+	cmd := exec.Command(program, "-export", "90s")
+	cmd.Env = append(os.Environ(), "PORT="+port, "TMPDIR="+temp, "EXAMPLE_GOPUSH="+testkit.BinaryPath(),
+		"GOPUSH_PUBLIC="+public, "GOPUSH_ADMIN="+testenv.FreeAddress(t))
+	testkit.SetProcessGroup(cmd)
+	testkit.StartProcess(t, cmd).AwaitSubstring("The board is at http://" + addr)
+	return cmd, addr
+}
+
 func TestBoardExample(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		needSDKProject(t) // The node then has the bell.
-		program, temp, addr := filepath.Join(t.TempDir(), "board"), t.TempDir(), testenv.FreeAddress(t)
-		testkit.RunToEnd(t, exec.Command("go", "build", "-o", program, "../../examples/board"))
-		_, port, _ := net.SplitHostPort(addr)
-		public := testenv.FreeAddress(t)
-		// Both users must act before an export ends, which takes a while in a busy browser.
-		cmd := exec.Command(program, "-export", "90s")
-		cmd.Env = append(os.Environ(), "PORT="+port, "TMPDIR="+temp, "EXAMPLE_GOPUSH="+testkit.BinaryPath(),
-			"GOPUSH_PUBLIC="+public, "GOPUSH_ADMIN="+testenv.FreeAddress(t))
-		testkit.SetProcessGroup(cmd)
-		testkit.StartProcess(t, cmd).AwaitSubstring("The board is at http://" + addr)
+		temp, public := t.TempDir(), testenv.FreeAddress(t)
+		cmd, addr := startBoard(t, temp, public)
 
 		// Both users share a browser, as the example suggests.
 		ada := b.browse(t, "http://"+addr)
-		ada.submit("Sign in as Ada")
+		ada.signInToBoard("Ada")
 		ben := ada.newSibling()
 		ben.navigate(ada.evaluate(`document.querySelector(".hint a").href`))
-		ben.submit("Sign in as Ben")
+		ben.signInToBoard("Ben")
 
 		checkBoardComments(ada, ben)
 		checkBoardRecovery(ada, ben)
@@ -53,10 +61,19 @@ func (p *tab) submit(button string) {
 	p.await(`!window.isSubmitted && document.readyState === "complete"`)
 }
 
+// signInToBoard signs in with the keyboard, and waits for the element.
+func (p *tab) signInToBoard(user string) {
+	p.t.Helper()
+	p.pressOn("[value=" + user + "]")
+	p.await(`document.querySelector("#board").refresh`)
+}
+
 func (p *tab) commentOnBoard(text string) {
 	p.t.Helper()
 	p.fill("[name=text]", text)
-	p.submit("Send")
+	p.click("Send")
+	p.awaitList("#comments li:first-child p", text)
+	p.awaitField("[name=text]", "")
 }
 
 func checkBoardComments(ada, ben *tab) {
@@ -65,9 +82,9 @@ func checkBoardComments(ada, ben *tab) {
 	ada.awaitList("#comments li button")
 
 	ada.evaluate(`fetch("/comments/1/delete", { method: "POST" })`)
-	ben.submit("Cheer")
+	ben.click("Cheer")
 	ben.awaitList("#count, #cheers", "1", "1")
-	ben.submit("Delete")
+	ben.click("Delete")
 	ada.awaitList("#count, #cheers", "0", "1")
 
 	ben.commentOnBoard("The release notes are ready for a last look.")
@@ -77,13 +94,15 @@ func checkBoardComments(ada, ben *tab) {
 
 func checkBoardRecovery(ada, ben *tab) {
 	ada.fill("[name=text]", "Half a thought")
-	ben.submit("Stop the node")
+	ben.click("Stop the node")
+	ben.awaitText("#node", "The node is stopped")
 	ben.commentOnBoard("Yes! I wrote this while the node was down.")
-	ben.submit("Cheer")
+	ben.click("Cheer")
+	ben.awaitList("#cheers", "2")
 	ada.await(`document.querySelector("#board[stale=offline]")`)
 	ada.awaitList("#count, #cheers", "2", "1")
 
-	ben.submit("Start the node")
+	ben.click("Start the node")
 	ada.awaitList("#count, #cheers", "3", "2")
 	ada.await(`document.querySelector("#board:not([stale])")`)
 	ada.expectValue(`document.querySelector("[name=text]").value`, "Half a thought")
@@ -92,14 +111,15 @@ func checkBoardRecovery(ada, ben *tab) {
 func checkBoardExport(ada, ben *tab) {
 	const percent = `document.querySelector("progress").value`
 
-	ada.submit("Start an export")
+	ada.click("Start an export")
 	ben.awaitText("#export", "Export by Ada")
 	ben.await(percent + " > " + ben.evaluate(percent))
 	ben.awaitList("#export button")
-	ada.submit("Cancel")
+	ada.click("Cancel")
 	ben.awaitList("#export h2, #progress span", "Export", "0 %")
 
-	ada.submit("Start an export")
+	ada.awaitList("#export h2", "Export")
+	ada.pressOn("#export button")
 	ada.resize(960, 478)
 	ada.fill("[name=text]", "It arrived without a reload, and")
 	ada.press(" ") // The bell marks notifications as read only for an active user.
@@ -111,3 +131,84 @@ func checkBoardExport(ada, ben *tab) {
 	ada.awaitText("#export", "Download the comments")
 	ada.awaitInElement(".gopush-badge", "1")
 }
+
+func TestBoardExampleKeepsTypedText(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t))
+		network := testkit.NewFaultProxy(t, addr)
+		p := b.browse(t, "http://"+network.Addr())
+		p.resize(360, 300)
+		p.signInToBoard("Ada")
+		p.expectValue(`document.querySelector("[data-import]")?.src`, "http://"+network.Addr()+"/static/live-recorder.js")
+
+		p.commentOnBoard("Oops")
+		p.fill("[name=text]", "Half a thought")
+		p.click("Cheer")
+		p.awaitList("#cheers", "1")
+		p.expectValue("scrollY > 0", "true")
+		p.click("Delete")
+		p.awaitList("#count", "0")
+		p.awaitField("[name=text]", "Half a thought")
+
+		// The user clicks twice, and writes on while the response is on its way.
+		network.Hold()
+		p.doubleClickWith("Send", 100)
+		p.fill("[name=text]", "Half a thoughtAnother")
+		network.Release()
+		p.awaitField("[name=text]", "Another")
+		p.press("Enter")
+		p.awaitList("#comments li p", "Another", "Half a thought")
+		p.expectValue("document.activeElement.name", "text")
+
+		network.Cut()
+		p.fill("[name=text]", "Offline")
+		p.press("Enter")
+		p.await(`!document.querySelector("#problem").hidden`)
+		network.Release()
+		p.awaitField("[name=text]", "Offline")
+		p.press("Enter")
+		p.awaitList("#count", "3")
+		p.await(`document.querySelector("#problem").hidden`)
+
+		p.evaluate(`fetch("/session", { method: "POST" })`)
+		p.fill("[name=text]", "Signed out")
+		p.press("Enter")
+		p.await(`!document.querySelector("#problem").hidden`)
+		p.awaitField("[name=text]", "Signed out")
+		p.navigate("http://" + network.Addr() + "/export.txt")
+		p.submit("Sign in")
+		p.awaitText("#sign-in", "Choose a user")
+	})
+}
+
+func TestBoardExampleNotifiesOfTheCommentsThatExist(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t))
+		ada := b.browse(t, "http://"+addr)
+		ada.signInToBoard("Ada")
+		ada.evaluate(`(async () => {
+			const post = (path, text) => fetch(path, { method: "POST", body: new URLSearchParams({ text }) });
+			await post("/comments", "1");
+			await post("/node/stop");
+			for (const text of "234567") await post("/comments", text);
+			await post("/comments/3/delete");
+			await post("/node/start");
+			await post("/comments/1/delete");
+			await post("/comments", "8");
+		})()`)
+
+		ben := b.browse(t, "http://"+addr)
+		ben.signInToBoard("Ben")
+		ben.await(`(window.inbox = ` + element + `.client.inbox("inbox:#Ben")).watch(() => {})`)
+		t.Run("in order", func(t *testing.T) {
+			ben.on(t).await(`inbox.state.messages.map(({ data }) => data.body).join("") === "876542"`)
+		})
+		// Signing in shows that the user is there, even without a further move.
+		t.Run("without a badge", func(t *testing.T) {
+			ben.on(t).await(`inbox.state.messages.length > 0 && inbox.state.unread === 0`)
+		})
+	})
+}
+
+// on returns the same page for a subtest.
+func (p *tab) on(t *testing.T) *tab { return &tab{t: t, b: p.b, context: p.context} }
