@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"gopush/internal/testkit"
 )
 
 // signInToChat opens the chat in a new tab, and signs in.
@@ -26,6 +28,7 @@ func (p *tab) say(text string) {
 	p.fill("#text", text)
 	p.press("Enter")
 	p.awaitText("#messages li:last-child", text)
+	p.awaitList("#outbox li")
 }
 
 // awaitList waits until the elements that match a selector have exactly the given texts.
@@ -97,4 +100,94 @@ func (p *tab) awaitTypingSeenBy(other *tab, notice string) {
 	}) {
 		p.t.Fatalf("the other user does not see %q", notice)
 	}
+}
+
+func TestChatExampleSendsEachMessageOnce(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		url := startExample(t, "chat")
+		network := newExampleNetwork(t, url, testkit.DoHTTP(t, "GET", url+"/api/session", "").Body)
+		ada, ben := b.signInToChat(t, network.url, "Ada"), b.signInToChat(t, url, "Ben")
+		ben.evaluate(`location.hash = "design"`)
+		ada.say("zero")
+		send := func(text string) {
+			ada.fill("#text", text)
+			ada.press("Enter")
+		}
+
+		// The node stores the message, but its reply is lost.
+		network.node.Hold()
+		send("one")
+		ben.awaitList("#rooms .badge", "2")
+		network.node.Drop()
+		ada.awaitList("#messages p", "zero", "one")
+		ada.awaitList("#outbox li")
+		ada.awaitField("#text", "")
+
+		// The node gets neither message.
+		network.node.HoldRequests("\x81") // Each text frame of WebSocket begins with this byte.
+		send("two")
+		send("three")
+		testkit.Eventually(t, "the message is on its way", func() bool { return network.node.HeldRequests.Load() > 0 })
+		ada.awaitList("#outbox li", "two", "three")
+		network.node.Drop()
+		ada.awaitList("#messages p", "zero", "one", "two", "three")
+
+		ada.click("Go offline")
+		send("four")
+		ada.click("Go online")
+		ada.awaitList("#messages p", "zero", "one", "two", "three", "four")
+		ada.awaitList("#outbox li, #problem", "")
+		ben.awaitList("#rooms .badge", "5")
+	})
+}
+
+func TestChatExampleFollowsItsUser(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		url := startExample(t, "chat")
+		ada, ben := b.signInToChat(t, url, "Ada"), b.signInToChat(t, url, "Ben")
+
+		t.Run("hidden tab", func(t *testing.T) {
+			ada, ben := ada.on(t), ben.on(t)
+			const report = `; document.dispatchEvent(new Event("visibilitychange"))`
+			ada.evaluate(`Object.defineProperty(document, "hidden", {value: true, configurable: true})` + report)
+			ben.say("Anybody there?")
+			ben.say("Hello?")
+			ada.awaitList("#rooms .badge", "2")
+			ada.evaluate(`delete document.hidden` + report)
+			ada.awaitList("#rooms .badge")
+		})
+
+		t.Run("draft and focus", func(t *testing.T) {
+			ada := ada.on(t)
+			ada.fill("#text", "For everybody")
+			ada.pressOn(`[href="#design"]`)
+			ada.awaitText("#room-name", "design")
+			ada.expectValue("document.activeElement.hash", "#design")
+			ada.awaitField("#text", "")
+			ada.awaitList("#rooms .badge")
+			ada.pressOn(`[href="#general"]`)
+			ada.awaitField("#text", "For everybody")
+			ada.doubleClickWith("Send", 50)
+			ada.expectValue("document.activeElement.id", "text")
+			ada.say("Done")
+			ada.awaitList("#messages p", "Anybody there?", "Hello?", "For everybody", "Done")
+		})
+
+		t.Run("scrolling", func(t *testing.T) {
+			ada, ben := ada.on(t), ben.on(t)
+			ben.say(strings.Repeat("A long text. ", 150) + "The end.")
+			ada.awaitText("#messages", "The end.")
+			ada.resize(360, 400)
+			ben.say("Still there?")
+			ada.awaitText("#messages", "Still there?")
+			ada.awaitEndOf("#scroller", "#messages")
+
+			const top = `Math.round(document.querySelector("#messages").getBoundingClientRect().top)`
+			ada.evaluate(`document.querySelector("#scroller").scrollTop -= 200`)
+			before := ada.evaluate(top)
+			ben.say("You are reading above.")
+			ada.awaitText("#messages", "You are reading above.")
+			ada.await("Math.abs(" + top + " - " + before + ") <= 1")
+		})
+	})
 }

@@ -7,6 +7,8 @@ import { describePerson, drawMembers, drawMessages, drawRooms, drawTyping } from
 
 /** @typedef {{id: string, name: string, isModerator: boolean}} User */
 
+const input = /** @type {HTMLInputElement} */ (byID("text"));
+
 /** @param {string} notice */
 function showSignIn(notice) {
   byID("chat").hidden = true;
@@ -33,7 +35,6 @@ function manageConnection(gopush) {
     byID("connection").className = status;
     byID("connection").textContent =
       status === "live" ? "Connected" : isClosed ? "Offline" : "Connecting…";
-    byID("send").toggleAttribute("disabled", status !== "live");
     byID("toggle-connection").textContent = isClosed ? "Go online" : "Go offline";
     byID("toggle-connection").onclick = () => (isClosed ? gopush.reconnect() : gopush.close());
     // The client reconnects by itself, unless gopush or the backend has refused the user for good.
@@ -48,26 +49,20 @@ function manageConnection(gopush) {
     );
 }
 
-/** @param {() => Room} currentRoom */
-function manageComposer(currentRoom) {
-  const input = /** @type {HTMLInputElement} */ (byID("text"));
-  input.oninput = () => currentRoom().reportTyping();
+/**
+ * @param {() => Room} currentRoom
+ * @param {() => void} draw
+ */
+function manageComposer(currentRoom, draw) {
+  input.oninput = () => currentRoom().type(input.value);
   byID("composer").onsubmit = (event) => {
     event.preventDefault();
-    const text = input.value.trim();
-    if (text !== "") {
-      input.value = "";
-      byID("scroller").scrollTop = byID("scroller").scrollHeight;
-      currentRoom()
-        .send(text)
-        .then(
-          () => showProblem(null),
-          (error) => {
-            input.value ||= text;
-            showProblem({ message: `The message was not sent: ${error.message}` });
-          },
-        );
-    }
+    input.focus();
+    if (input.value.trim() === "") return;
+    showProblem(null);
+    currentRoom().send(input.value.trim()).catch(showProblem).finally(draw);
+    draw();
+    byID("scroller").scrollTop = 0;
   };
 }
 
@@ -87,7 +82,8 @@ function showChat({ user, rooms: descriptions, url }) {
 
   function draw() {
     const room = currentRoom();
-    room.markRead();
+    if (!document.hidden) room.markRead();
+    if (input.value !== room.draft) input.value = room.draft;
     drawRooms(rooms, room);
     drawMessages(room);
     drawTyping([...room.typists.values()].map(({ name }) => name));
@@ -97,11 +93,14 @@ function showChat({ user, rooms: descriptions, url }) {
   byID("chat").hidden = false;
   byID("me").replaceChildren(...describePerson(user));
   byID("earlier").onclick = () => currentRoom().inbox.loadMore();
-  window.onhashchange = draw;
+  window.onhashchange = document.onvisibilitychange = draw;
+  window.onbeforeunload = (event) => {
+    if (rooms.some((room) => room.outbox.length > 0)) event.preventDefault();
+  };
   rooms.forEach((room) => room.watch(user.id, draw));
   manageConnection(gopush);
-  manageComposer(currentRoom);
-  byID("text").focus();
+  manageComposer(currentRoom, draw);
+  input.focus();
 }
 
 const session = await callBackend("/api/session");

@@ -4,9 +4,11 @@
 /** @typedef {{name: string, isModerator: boolean}} Info the claim "info" of a user's token */
 /** @typedef {Info & {user: string}} Person */
 /** @typedef {{id: string, text: string, sender?: Person, time: Date}} Message */
+/** @typedef {{text: string, nonce: number}} Post the random nonce tells a repeated post from a new one */
 
 const typingInterval = 2000; // milliseconds between the typing events of a user
 const typingTimeout = 5000; // milliseconds after which a user is no longer shown as typing
+const retryPause = 1000; // milliseconds between the attempts to send a message
 
 /**
  * Returns the person that gopush names as the sender or member. It takes the name from the user's
@@ -24,10 +26,14 @@ export class Room {
   /** @type {Person[]} the users who are in the room, sorted by name */
   members = [];
   hasEarlier = false;
+  draft = "";
+  /** @type {Post[]} the user's messages that the node has not confirmed yet, oldest first */
+  outbox = [];
   /** @type {Map<string, {name: string, timer: number}>} the other users who are typing */
   typists = new Map();
   #lastTyped = 0;
   #lastRead = "";
+  #lastDelivery = Promise.resolve();
   #gopush;
 
   /**
@@ -38,7 +44,7 @@ export class Room {
     this.name = name;
     this.topic = topic;
     this.#gopush = gopush;
-    /** @type {import("gopush").Inbox<{text?: unknown} | null, Info>} the messages and their unread count */
+    /** @type {import("gopush").Inbox<{text?: unknown, nonce?: unknown} | null, Info>} the messages and their unread count */
     this.inbox = gopush.inbox(`room:${name}`, { pageSize: 30 });
   }
 
@@ -97,14 +103,50 @@ export class Room {
     }
   }
 
-  /** @param {string} text */
-  send(text) {
+  /**
+   * Sends a message after the earlier ones. If the node refuses it, its text returns to the draft.
+   * @param {string} text
+   */
+  async send(text) {
+    const post = { text, nonce: Math.random() };
+    this.draft = "";
     this.#lastTyped = 0;
-    return this.#gopush.publish(`room:${this.name}`, { text });
+    this.outbox.push(post);
+    const deliver = () => this.#deliver(post);
+    try {
+      await (this.#lastDelivery = this.#lastDelivery.then(deliver, deliver));
+    } catch (error) {
+      this.draft = `${this.draft} ${text}`.trim();
+      throw error;
+    } finally {
+      this.outbox.shift();
+    }
   }
 
-  /** Tells the other users that this user is typing. */
-  reportTyping() {
+  /**
+   * Publishes a post until the room has it. A call that loses its connection may still have
+   * worked, so each attempt first waits for the room's current messages.
+   * @param {Post} post
+   */
+  async #deliver(post) {
+    for (; ; await new Promise((resolve) => setTimeout(resolve, retryPause))) {
+      const { status, messages } = this.inbox.state;
+      if (status !== "live") continue;
+      if (messages.some(({ data }) => data?.nonce === post.nonce)) return;
+      try {
+        return await this.#gopush.publish(`room:${this.name}`, post);
+      } catch (error) {
+        if (!Object(error).temporary && Object(error).code !== "closed") throw error;
+      }
+    }
+  }
+
+  /**
+   * Keeps the draft, and tells the other users that this user is typing.
+   * @param {string} draft
+   */
+  type(draft) {
+    this.draft = draft;
     if (Date.now() - this.#lastTyped > typingInterval) {
       this.#lastTyped = Date.now();
       this.#gopush.publish(`typing:${this.name}`, {}).catch(() => {}); // Nobody misses a lost typing event.

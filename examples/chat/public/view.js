@@ -50,8 +50,8 @@ export function describePerson({ name, isModerator }) {
 const shown = new WeakMap();
 
 /**
- * Replaces the items of a list, unless it already shows the given state. So the elements keep the
- * focus and the selection while other parts of the page change.
+ * Replaces the items of a list, unless it already shows the given state. So the selection stays while
+ * other parts of the page change. The focus passes to the new element with the same ID.
  * @param {string} id
  * @param {unknown} state
  * @param {() => HTMLElement[]} createItems
@@ -60,7 +60,9 @@ function drawList(id, state, createItems) {
   const list = byID(id);
   if (shown.get(list) !== JSON.stringify(state)) {
     shown.set(list, JSON.stringify(state));
+    const focusedID = document.activeElement?.id ?? "";
     list.replaceChildren(...createItems());
+    document.getElementById(focusedID)?.focus({ preventScroll: true });
   }
 }
 
@@ -69,7 +71,9 @@ function drawList(id, state, createItems) {
  * @param {Room} current
  */
 export function drawRooms(rooms, current) {
-  const unread = rooms.map((room) => room !== current && room.inbox.state.unread);
+  const unread = rooms.map(
+    (room) => (room !== current || document.hidden) && room.inbox.state.unread,
+  );
   drawList("rooms", [current.name, unread], () =>
     rooms.map((room, i) => {
       const link = element(
@@ -79,6 +83,7 @@ export function drawRooms(rooms, current) {
         room.name,
         unread[i] ? element("span", "badge", String(unread[i])) : "",
       );
+      link.id = `open-${room.name}`;
       link.setAttribute("href", `#${room.name}`);
       link.ariaCurrent = room === current ? "page" : null;
       return element("li", "", link);
@@ -101,6 +106,7 @@ export function drawMembers(members, findRemove) {
       const remove = findRemove(person);
       if (remove) {
         const button = element("button", "", "Remove");
+        button.id = `remove-${person.user}`;
         button.ariaLabel = `Remove ${person.name}`;
         button.onclick = remove;
         item.append(button);
@@ -158,17 +164,17 @@ let drawn = {};
 export function drawMessages(room) {
   const { messages } = room;
   const scroller = byID("scroller");
-  const fromEnd = scroller.scrollHeight - scroller.scrollTop;
-  const isAtEnd = fromEnd - scroller.clientHeight < 40;
+  const { scrollTop, scrollHeight } = scroller; // scrollTop is 0 at the end, and negative above it
   byID("earlier").hidden = !room.hasEarlier;
   byID("beginning").hidden = room.hasEarlier;
   drawList("messages", [room.name, messages.map(({ id }) => id)], () =>
     messages.map((message, i) => messageItem(message, messages[i - 1])),
   );
-  if (isAtEnd || room !== drawn.room) {
-    scroller.scrollTop = scroller.scrollHeight;
-  } else if (messages[0]?.id !== drawn.firstID) {
-    scroller.scrollTop = scroller.scrollHeight - fromEnd;
+  drawList("outbox", room.outbox, () => room.outbox.map(({ text }) => element("li", "", text)));
+  if (room !== drawn.room) {
+    scroller.scrollTop = 0;
+  } else if (scrollTop < -40 && messages[0]?.id === drawn.firstID) {
+    scroller.scrollTop = scrollTop - (scroller.scrollHeight - scrollHeight);
   }
   drawn = { room, firstID: messages[0]?.id };
 }
