@@ -3,7 +3,7 @@
 import { setTimeout } from "node:timers/promises";
 import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
 import { toDurableStreamResponse } from "@durable-streams/aisdk-transport";
-import { convertToModelMessages, streamText } from "ai";
+import { convertToModelMessages, createUIMessageStream, streamText } from "ai";
 
 const { MODEL_URL, MODEL_NAME = "", MODEL_API_KEY } = process.env;
 
@@ -45,9 +45,23 @@ async function modelAnswer(baseURL, messages, abortSignal) {
     messages: await convertToModelMessages(messages),
     abortSignal,
   });
-  return result.toUIMessageStream({
-    onError: () => "The model has failed. The backend's log has the cause.",
+
+  // This stream turns a broken connection to the model into a chunk of the type "error".
+  return createUIMessageStream({
+    onError,
+    execute({ writer }) {
+      writer.merge(result.toUIMessageStream({ onError }));
+      // The node takes a silent writer for dead, but a model may think for a long time.
+      const heartbeat = setInterval(() => writer.write({ type: "data-alive", data: null }), 3000);
+      abortSignal.addEventListener("abort", () => clearInterval(heartbeat));
+    },
   });
+}
+
+/** @param {unknown} error */
+function onError(error) {
+  console.error(error);
+  return "The model has failed. The backend's log has the cause.";
 }
 
 /** @param {{writeUrl: string, apiKey: string, messages: import("ai").UIMessage[]}} job */

@@ -17,12 +17,14 @@ type mockModel struct {
 	t        *testing.T
 	url      string
 	requests chan *modelRequest
+	thinking time.Duration // the time before the first word
 }
 
 // modelRequest is a request to a mockModel.
 type modelRequest struct {
 	t     *testing.T
 	body  string
+	cut   chan bool     // ends the response early; true also breaks the connection
 	end   chan struct{} // is closed by finish
 	ended chan struct{} // is closed when the response has ended
 	text  string        // the whole answer; may be read when ended is closed
@@ -40,10 +42,16 @@ func (m *mockModel) variables() []string {
 
 func (m *mockModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
-	request := &modelRequest{t: m.t, body: string(body), end: make(chan struct{}), ended: make(chan struct{})}
+	request := &modelRequest{t: m.t, body: string(body), cut: make(chan bool), end: make(chan struct{}), ended: make(chan struct{})}
 	defer close(request.ended)
 	m.requests <- request
 	w.Header().Set("Content-Type", "text/event-stream")
+	select {
+	case <-time.After(m.thinking):
+	case <-r.Context().Done():
+		return
+	}
+
 	words := time.Tick(100 * time.Millisecond)
 	for n := 1; ; n++ {
 		request.text += fmt.Sprint(n, " ")
@@ -52,6 +60,11 @@ func (m *mockModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-words:
 		case <-r.Context().Done():
+			return
+		case isBroken := <-request.cut:
+			if isBroken {
+				panic(http.ErrAbortHandler)
+			}
 			return
 		case <-request.end:
 			fmt.Fprint(w, `data: {"choices":[{"delta":{},"finish_reason":"stop"}]}`+"\n\ndata: [DONE]\n\n")
@@ -141,6 +154,78 @@ func TestAnswerExample(t *testing.T) {
 	})
 }
 
+func TestAnswerExampleNotesThatTheModelHasFailed(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		model := newMockModel(t)
+		p := b.browse(t, startExample(t, "answer", model.variables()...))
+		for _, isBroken := range []bool{true, false} {
+			p.ask("Count")
+			p.awaitText("li.streaming .answer", "1 2 3 ")
+			model.next().cut <- isBroken
+			p.awaitText("li.failed:last-child .note", "The model has failed")
+			p.awaitText("li:last-child .answer", "1 2 3 ")
+		}
+	})
+}
+
+func TestAnswerExampleWaitsForASlowModel(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		model := newMockModel(t)
+		model.thinking = 13 * time.Second // The example's stream_writer_timeout is 10 seconds.
+		p := b.browse(t, startExample(t, "answer", model.variables()...))
+		p.ask("Think")
+		request := model.next()
+		p.awaitText(".answer", "1 2 3 ")
+		p.awaitList("li.complete .answer", request.finish())
+	})
+}
+
+func TestAnswerExampleKeepsTheQuestion(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		model := newMockModel(t)
+		url := startExample(t, "answer", model.variables()...)
+		session := b.browse(t, url).evaluate(`fetch("/api/chat", {
+			method: "POST", headers: { "Content-Type": "application/json" }, body: '{"chat":"1"}',
+		}).then((response) => response.text())`)
+		network := newExampleNetwork(t, url, session)
+		p := b.browse(t, network.url)
+		p.await(`document.body.classList.contains("ready")`)
+
+		t.Run("offline", func(t *testing.T) {
+			p := p.on(t)
+			defer network.backend.Release()
+			defer network.node.Release()
+			network.backend.Cut()
+			p.ask("Count")
+			p.awaitList("#problem", "There is no connection.")
+			p.awaitField("#question", "Count")
+			p.evaluate(`document.querySelector("#problem").textContent = ""`)
+			network.node.Cut()
+			p.awaitList("#problem", "There is no connection.")
+		})
+
+		t.Run("double click", func(t *testing.T) {
+			p := p.on(t)
+			p.awaitList("#problem", "")
+			p.fill("#question", "Count")
+			network.backend.Hold()
+			p.doubleClickWith("Send", 0)
+			p.awaitText(".answer", "1 2 3 ")
+			network.backend.Release()
+			p.awaitField("#question", "")
+			p.expectValue("document.activeElement.id", "question")
+
+			// The second click of a slow user comes when the answer has begun.
+			p.perform("pointer", jsonObject{"type": "pointerDown", "button": 0}, jsonObject{"type": "pointerUp", "button": 0})
+			p.awaitText(".answer", " 60 ")
+			p.resize(240, 330)
+			p.awaitList("li.complete .answer", model.next().finish())
+			p.awaitList(".question", "Count")
+			p.awaitEndOf("main", ".answer")
+		})
+	})
+}
+
 func TestAnswerExampleSaysThatItsTextIsFixed(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		p := b.newTab(t)
@@ -194,6 +279,11 @@ func TestAnswerRecipe(t *testing.T) {
 		p.click("Stop")
 		p.awaitList("#state", "stopped")
 		request.expectCancelled()
+
+		ask().cut <- false
+		p.awaitList("#state", "model failed")
+		ask().cut <- true
+		p.awaitList("#state", "stopped")
 
 		name := p.evaluate(`location.search.slice("?key=".length)`)
 		token := s.signIn(b, "ben").evaluate(`fetch("/token").then(r => r.json()).then(r => r.token)`)

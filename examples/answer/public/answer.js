@@ -24,7 +24,7 @@ export class Answer {
       this.text = chunks.map((chunk) => (chunk.type === "text-delta" ? chunk.delta : "")).join("");
       this.problem =
         status === "failed"
-          ? error.message
+          ? `This answer cannot be read: ${error.code}.`
           : (chunks.find((chunk) => chunk.type === "error")?.errorText ?? "");
       this.state = this.problem ? "failed" : (end ?? "streaming");
       onChange();

@@ -55,23 +55,29 @@ function removeAnswers() {
 /** @type {(role: "user" | "assistant", text: string) => object[]} returns a message of the AI SDK, if there is a text */
 const toMessages = (role, text) => (text ? [{ role, parts: [{ type: "text", text }] }] : []);
 
-element("#composer").addEventListener("submit", (event) => {
+const composer = element("#composer");
+composer.addEventListener("submit", async (event) => {
   event.preventDefault();
-  if (question.value.trim() === "" || unfinished().length > 0) return;
-  const messages = [...answers.values(), { question: question.value, text: "" }].flatMap(
+  question.focus();
+  const text = question.value;
+  if (text.trim() === "" || composer.ariaBusy || unfinished().length > 0) return;
+  const messages = [...answers.values(), { question: text, text: "" }].flatMap(
     ({ question, text }) => [...toMessages("user", question), ...toMessages("assistant", text)],
   );
-  callBackend("/api/answer", { chat, question: question.value, messages }).catch(showProblem);
-  question.value = "";
-  showProblem(null);
+  composer.ariaBusy = "true";
+  await callBackend("/api/answer", { chat, question: text, messages }).then(() => {
+    question.value = question.value.replace(text, ""); // The user may have written on meanwhile.
+    showProblem(null);
+  }, showProblem);
+  composer.ariaBusy = null;
 });
-element("#stop").addEventListener("click", () =>
-  unfinished().forEach((answer) => answer.stream.stop().catch(showProblem)),
+element("#stop").addEventListener("click", () => {
+  unfinished().forEach((answer) => answer.stream.stop().catch(showProblem));
+  question.focus();
+});
+element("#kill").addEventListener("click", () =>
+  callBackend("/api/kill", {}).then(() => (element("#killed").hidden = false), showProblem),
 );
-element("#kill").addEventListener("click", async () => {
-  await callBackend("/api/kill", {}).catch(showProblem);
-  element("#killed").hidden = false;
-});
 
 /** @type {import("gopush").Stream<{id: string, question: string}>} */
 const questions = gopush.stream(`chat:${chat}#${user}`);

@@ -32,11 +32,12 @@ export class Turn {
   /** @param {import("./answer.js").Answer} answer */
   show({ text, state, problem }) {
     const scroller = element("main");
-    const wasAtEnd = scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight < 60;
+    const { scrollTop, scrollHeight } = scroller;
     this.#item.className = state;
     this.#item.ariaBusy = String(state === "streaming");
     element(".answer", this.#item).textContent = text;
     element(".note", this.#item).textContent = state === "failed" ? problem : notes[state];
-    if (wasAtEnd) scroller.scrollTop = scroller.scrollHeight;
+    // The page scrolls from its end, so new text would move what a user is reading further up.
+    if (scrollTop < -60) scroller.scrollTop = scrollTop - (scroller.scrollHeight - scrollHeight);
   }
 }
