@@ -43,6 +43,7 @@ type drainer struct {
 	next         uint32          // index of the next connection that a drain visits
 	shuttingDown bool            // all clients are being disconnected, and new messages are dropped
 	emptied      chan<- struct{} // notified when the last connection is closed; may be nil
+	hasInput     bool            // a lingering connection has had input since the last CloseQuiet
 }
 
 // IsShuttingDown reports whether DisconnectAll has been called.
@@ -261,6 +262,36 @@ func (dr *drainer) DisconnectAll(l *loop, left chan<- struct{}) {
 		}, func() { dr.NotifyIfEmpty(l) })
 		return false
 	})
+}
+
+// quietLinger is the interval at which a node that stops calls CloseQuiet.
+const quietLinger = 200 * time.Millisecond
+
+// NoteLingeringInput records that the peer of a lingering connection is still sending.
+func (dr *drainer) NoteLingeringInput() { dr.hasInput = true }
+
+// CloseQuiet closes the lingering connections whose peers have acknowledged all output, and then
+// signals the channel "done". An idle connection in a backend's pool, or a sleeping phone, does not
+// close its side, and the node's successor would have to wait for lingerTimeout.
+//
+// Input after the close would reset a connection, perhaps before its peer has read the last output.
+// So CloseQuiet closes nothing while any peer is still sending.
+func (dr *drainer) CloseQuiet(l *loop, done chan<- struct{}) {
+	if dr.hasInput {
+		dr.hasInput = false
+		done <- struct{}{}
+		return
+	}
+
+	l.visitConns(func(c *conn) int {
+		if c.state != lingering {
+			return 0
+		}
+		if p := l.engine(c).progress(c); p.IsKnown && p.Unacknowledged == 0 {
+			l.close(c, Lingered)
+		}
+		return 1
+	}, func() { done <- struct{}{} })
 }
 
 // NotifyIfEmpty notifies the caller of DisconnectAll if the loop has no connections left.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"gopush/internal/base/sleep"
 	"gopush/internal/gateway/poll"
 )
 
@@ -162,6 +163,16 @@ func (g *Gateway) EndPushes(ctx context.Context) {
 // DisconnectAll sends every connection its pending output and then a disconnect notice in its
 // protocol. No new messages are delivered. It returns when all connections are closed or ctx ends.
 func (g *Gateway) DisconnectAll(ctx context.Context) {
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	wg.Go(func() {
+		for sleep.For(ctx, quietLinger) == nil {
+			g.loops.RunOnAll(ctx, func(l *loop, done chan<- struct{}) { l.drain.CloseQuiet(l, done) })
+		}
+	})
 	g.loops.RunOnAll(ctx, func(l *loop, left chan<- struct{}) { l.drain.DisconnectAll(l, left) })
 }
 

@@ -123,6 +123,7 @@ func (l *loop) linger(c *conn) {
 // input, which is discarded. It extends the wait, to at most maxLinger in total, so that the peer
 // can still read the last output.
 func (l *loop) extendLinger(c *conn) {
+	l.drain.NoteLingeringInput()
 	if l.seconds()-c.lastRequest < uint32(maxLinger/tick) {
 		l.wheel.set(&l.conns, c, l.deadlineIn(lingerTimeout))
 	}
