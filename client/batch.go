@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -20,48 +21,110 @@ type Result struct {
 	Err error // nil, or an *Error
 }
 
-// PushAll pushes many messages in one call and returns a result for each, in order. Messages to the
+// PushAll pushes any number of messages and returns a result for each, in order. Messages to the
 // same key are stored in order: if one fails, the later messages to that key are not pushed
 // (CodeSkipped). Like Push, PushAll retries stored messages that were not acknowledged. The
 // returned error concerns the call as a whole.
 //
-// A server accepts up to 1000 messages and 8 MiB in one call. Payloads are sent as base64, so they
-// count a third more than their size. The server refuses a larger call and pushes nothing.
+// A list that does not fit into one request is sent in several, one after the other. If a later
+// request fails as a whole, its messages have that error, and all following ones are skipped.
 func (p *Publisher) PushAll(ctx context.Context, pushes []Push) ([]Result, error) {
 	if len(pushes) == 0 {
 		return nil, nil
 	}
-	for i, push := range pushes {
-		if err := message.CheckKey(push.Key, message.MaxKeyBytes); err != nil {
-			return nil, fmt.Errorf("push %d messages: number %d: %w", len(pushes), i+1, err)
-		}
-	}
-	b := p.newBatch(pushes)
-	err := p.send(ctx, slices.ContainsFunc(b.pushes, isRetryable), func(ctx context.Context, base *url.URL) error { return p.pushRemaining(ctx, base, b) })
-	if err != nil && !b.hasResults {
+	b, err := p.newBatch(pushes)
+	if err != nil {
 		return nil, fmt.Errorf("push %d messages: %w", len(pushes), err)
+	}
+
+	for b.takePart() {
+		b.hasResults = false
+		mayRetry := slices.ContainsFunc(b.remaining, func(i int) bool { return b.pushes[i].isRetryable() })
+		isFirst := b.remaining[0] == 0
+		err := p.send(ctx, mayRetry, func(ctx context.Context, base *url.URL) error { return p.pushRemaining(ctx, base, b) })
+		if err != nil && !b.hasResults {
+			if isFirst {
+				return nil, fmt.Errorf("push %d messages: %w", len(pushes), err)
+			}
+			b.giveUp(err)
+		}
 	}
 	return b.results, nil
 }
 
-func isRetryable(push Push) bool { return push.isRetryable() }
+// Limits on one request of PushAll. A server accepts up to 1000 messages and 8 MiB.
+const (
+	maxPartPushes = 1000
+	maxPartBytes  = 6 << 20
+)
 
-// batch holds the state of one PushAll call across retries.
+// batch holds the state of one PushAll call across its parts and their retries.
 type batch struct {
 	pushes      []Push
+	encoded     [][]byte // each push as JSON
 	results     []Result
-	remaining   []int  // indexes of the pushes that still have to be sent
-	maybeStored []bool // for each push, whether an earlier attempt may have stored it
-	hasResults  bool   // whether any request has returned results
+	maybeStored []bool          // for each push, whether an earlier attempt may have stored it
+	hasFailed   map[string]bool // keys with a failed push in an earlier part
+
+	from, to   int   // the current part is pushes[from:to]
+	remaining  []int // indexes of the part's pushes that still have to be sent
+	hasResults bool  // whether any request for the part has returned results
 }
 
-func (p *Publisher) newBatch(pushes []Push) *batch {
-	b := &batch{pushes: slices.Clone(pushes), results: make([]Result, len(pushes)), remaining: make([]int, len(pushes)), maybeStored: make([]bool, len(pushes))}
+func (p *Publisher) newBatch(pushes []Push) (*batch, error) {
+	n := len(pushes)
+	b := &batch{pushes: slices.Clone(pushes), encoded: make([][]byte, n), results: make([]Result, n), maybeStored: make([]bool, n), hasFailed: map[string]bool{}}
 	for i := range b.pushes {
-		p.prepare(&b.pushes[i])
-		b.remaining[i] = i
+		push := &b.pushes[i]
+		err := message.CheckKey(push.Key, message.MaxKeyBytes)
+		if err == nil {
+			p.prepare(push)
+			b.encoded[i], err = json.Marshal(newBatchItem(push))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("number %d: %w", i+1, err)
+		}
 	}
-	return b
+	return b, nil
+}
+
+// takePart makes the next pushes that fit into one request the current part, and reports whether
+// there are any. It skips those that would overtake a failed push to the same key.
+func (b *batch) takePart() bool {
+	for _, r := range b.results[b.from:b.to] {
+		if r.Err != nil {
+			b.hasFailed[r.Key] = true
+		}
+	}
+
+	b.from, b.remaining = b.to, nil
+	for size := 0; b.to < len(b.pushes) && len(b.remaining) < maxPartPushes; b.to++ {
+		if b.hasFailed[b.pushes[b.to].Key] {
+			b.skip(b.to)
+			continue
+		}
+		size += len(b.encoded[b.to])
+		if size > maxPartBytes && len(b.remaining) > 0 {
+			break
+		}
+		b.remaining = append(b.remaining, b.to)
+	}
+	return len(b.remaining) > 0
+}
+
+// giveUp ends the batch, because the current part has failed as a whole with err.
+func (b *batch) giveUp(err error) {
+	// The context may have ended before the first attempt.
+	b.remaining = slices.DeleteFunc(b.remaining, func(i int) bool { return b.results[i].Err != nil })
+	b.recordFailure(err)
+
+	for ; b.to < len(b.pushes); b.to++ {
+		b.skip(b.to)
+	}
+}
+
+func (b *batch) skip(i int) {
+	b.results[i] = Result{Key: b.pushes[i].Key, Err: &Error{Code: CodeSkipped, Message: "an earlier message has failed"}}
 }
 
 // pushRemaining sends the remaining pushes of b in one request. It returns nil if none of them
@@ -71,14 +134,10 @@ func (p *Publisher) pushRemaining(ctx context.Context, base *url.URL, b *batch) 
 	if len(b.remaining) == 0 {
 		return nil
 	}
-	body, err := json.Marshal(b.body())
-	if err != nil {
-		return permanentError{err}
-	}
 	var response struct {
 		Results []batchResult `json:"results"`
 	}
-	err = p.call(ctx, request{url: base.JoinPath("v1/push"), body: body}, &response)
+	err := p.call(ctx, request{url: base.JoinPath("v1/push"), body: b.body()}, &response)
 	if err == nil && len(response.Results) != len(b.remaining) {
 		err = fmt.Errorf("%w: %d results came", errProtocol, len(response.Results))
 	}
@@ -133,22 +192,20 @@ func (b *batch) recordResults(results []batchResult) (retryErr error) {
 }
 
 // body returns the request body for the remaining pushes of b.
-func (b *batch) body() batchBody {
-	items := make([]batchItem, len(b.remaining))
+func (b *batch) body() []byte {
+	items := make([][]byte, len(b.remaining))
 	for n, i := range b.remaining {
-		push := &b.pushes[i]
-		items[n] = batchItem{
-			Key: push.Key, Base64: base64.StdEncoding.EncodeToString(push.Payload), IdempotencyKey: push.IdempotencyKey,
-			Expire: wholeSeconds(push.Expire), WakeAfter: wholeSeconds(push.WakeAfter), Tags: push.Tags, Phone: push.Phone, Priority: push.Priority,
-			Replace: push.Replace, Edit: push.Edit, At: push.At.UTC(), Delay: wholeSeconds(push.Delay), Schedule: push.Schedule,
-		}
+		items[n] = b.encoded[i]
 	}
-	return batchBody{items}
+	return slices.Concat([]byte(`{"messages":[`), bytes.Join(items, []byte(",")), []byte("]}"))
 }
 
-// batchBody is the JSON body of a batch request.
-type batchBody struct {
-	Messages []batchItem `json:"messages"`
+func newBatchItem(push *Push) batchItem {
+	return batchItem{
+		Key: push.Key, Base64: base64.StdEncoding.EncodeToString(push.Payload), IdempotencyKey: push.IdempotencyKey,
+		Expire: wholeSeconds(push.Expire), WakeAfter: wholeSeconds(push.WakeAfter), Tags: push.Tags, Phone: push.Phone, Priority: push.Priority,
+		Replace: push.Replace, Edit: push.Edit, At: push.At.UTC(), Delay: wholeSeconds(push.Delay), Schedule: push.Schedule,
+	}
 }
 
 type batchItem struct {
