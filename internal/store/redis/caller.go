@@ -87,7 +87,7 @@ func (c *caller) runBatch(ctx context.Context, calls []scriptCall) []reply {
 	if len(ready) == 0 {
 		return replies
 	}
-	if calls[0].checksEvictions {
+	if calls[0].code().checksEvictions {
 		c.addEvictionCounts(ctx, ready)
 	}
 	isReadOnly := calls[0].isReadOnly
@@ -231,7 +231,7 @@ func (c *caller) runRedirected(ctx context.Context, call *scriptCall, refusal ru
 	}
 	return c.pool.runInBackground(ctx, 1, func(ctx context.Context) []rueidis.RedisResult {
 		return c.migrator.doAfterMigration(ctx, names, []rueidis.RedisResult{refusal}, func(client rueidis.DedicatedClient) []rueidis.RedisResult {
-			eval := client.B().Arbitrary("EVAL", strings.Replace(call.text, "\n", migrationPrelude, 1), "1").Keys(call.names[0]).
+			eval := client.B().Arbitrary("EVAL", strings.Replace(call.code().text, "\n", migrationPrelude, 1), "1").Keys(call.names[0]).
 				Args(strconv.Itoa(len(call.names))).Args(call.names...).Args(call.args...).Build()
 			if needsReplicas {
 				return c.replicas.doAndWait(ctx, client, withAsking(client), call.names, []rueidis.Completed{eval}, timeout)

@@ -108,12 +108,12 @@ func (p *pool) slotOf(name string) uint16 {
 }
 
 func (p *pool) buildEvalSHA(c *scriptCall) rueidis.Completed {
-	return p.B().Evalsha().Sha1(c.digest).Numkeys(int64(len(c.names))).Key(c.names...).Arg(c.args...).Build()
+	return p.B().Evalsha().Sha1(c.code().digest).Numkeys(int64(len(c.names))).Key(c.names...).Arg(c.args...).Build()
 }
 
 // buildEval returns an EVAL command with the script's text, for a server that has not cached it.
 func (p *pool) buildEval(c *scriptCall) rueidis.Completed {
-	return p.B().Eval().Script(c.text).Numkeys(int64(len(c.names))).Key(c.names...).Arg(c.args...).Build()
+	return p.B().Eval().Script(c.code().text).Numkeys(int64(len(c.names))).Key(c.names...).Arg(c.args...).Build()
 }
 
 // doScripts sends the script calls as the commands that build returns, and returns their results.

@@ -103,12 +103,13 @@ func (t *termScripts) bind(call scriptCall) scriptCall {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	bound, found := t.byDigest[call.digest]
+	plain := call.code()
+	bound, found := t.byDigest[plain.digest]
 	if !found {
+		own := newCode(strings.Replace(plain.text, "\n", "\n"+t.prelude(), 1), plain.checksEvictions)
 		bound = call.script
-		bound.text = strings.Replace(call.text, "\n", "\n"+t.prelude(), 1)
-		bound.digest = fmt.Sprintf("%x", sha1.Sum([]byte(bound.text)))
-		t.byDigest[call.digest] = bound
+		bound.lazyCode = &lazyCode{func() *scriptCode { return own }}
+		t.byDigest[plain.digest] = bound
 	}
 	call.script = bound
 	return call
