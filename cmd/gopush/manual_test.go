@@ -21,7 +21,7 @@ var (
 
 func TestCommandsHaveTheFlagsOfTheManual(t *testing.T) {
 	t.Parallel()
-	_, parsed, err := commandLine{"version"}.parse()
+	_, parsed, err := commandLine{"help"}.parse()
 	if err != nil {
 		t.Fatal(err)
 	}
