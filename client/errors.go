@@ -12,10 +12,10 @@ var (
 	// your backend.
 	ErrToken = errors.New("token refused: it is missing, wrong, expired or revoked")
 	// ErrUnknownKey means that the key has as many subscribers as the server's setting
-	// max_subscribers_per_key allows. A server of the first release also returns it for a key
-	// without tokens. For one heartbeat interval plus 15 s after a lost connection, Subscribe
-	// retries instead of returning this error, because the server may still count that connection.
-	ErrUnknownKey = errors.New("the key has reached max_subscribers_per_key, or no token is registered for it")
+	// max_subscribers_per_key allows. For one heartbeat interval plus 15 s after a lost connection,
+	// Subscribe retries instead of returning this error, because the server may still count that
+	// connection.
+	ErrUnknownKey = errors.New("the key has reached max_subscribers_per_key")
 	// ErrRefused means that the server does not accept Config.Key or Config.Heartbeat.
 	ErrRefused = errors.New("subscription refused: the server does not accept this key or heartbeat (settings max_key_bytes and min_heartbeat)")
 	// ErrAnonymous means that the server keeps no position for this client, because Config.Token

@@ -30,6 +30,7 @@ file, add ´--config FILE´, or set ´GOPUSH_CONFIG´ for ´gopush serve´.
 
 - In the file, a setting with a dot in its name, such as ´redis.address´, may also be written as ´address´ in the table ´[redis]´.
 - A size is a number of bytes, or a number with a unit: ´64KiB´, ´1MiB´, ´2GiB´.
+- A whole number is decimal, even with leading zeros, so ´0100´ is 100.
 - A duration needs a unit: ´250ms´, ´5s´, ´12h´, ´7d´.
 - The node looks for a file with a relative name in its working directory, and then in the directory of the configuration file.
   A relative ´data´ is in the working directory. A path that begins with ´{config_dir}/´ is always in the directory of the configuration file.

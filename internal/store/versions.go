@@ -19,7 +19,7 @@ import (
 //  3. It removes that version, and notes that it was replaced. The IDs that led to it now lead to
 //     the entry. If there is no current version, the series begins anew.
 //
-// A key may have versions that were appended without Replaces, as gopush 0.5.0 does. Append first
+// A key may have versions that were appended without Replaces, as in data of 0.5.0. Append first
 // adopts these, by applying steps 1 and 3 to each, even if it then refuses an edit. If that takes
 // long, it may adopt some, and refuse the entry with ErrOrder.
 //

@@ -17,8 +17,8 @@ import (
 // field holds the message:
 //
 //   - "json": Payload holds a JSON value. The fields of a Redis stream entry become a JSON object.
-//   - "text": Text holds the message. Base64 holds it too, because the first release of gopush
-//     offered only that form.
+//   - "text": Text holds the message. Base64 holds it too, for programs that read only that
+//     field.
 //   - "bytes": Base64 holds the message.
 type ListedMessage struct {
 	ID      string            `json:"id"`

@@ -124,8 +124,8 @@ func TestV1Push(t *testing.T) {
 	}
 }
 
-// expectListed checks the only stored message of key. It reads the message as a program written for
-// the first release does: JSON appears as JSON, and any other payload as base64.
+// expectListed checks the only stored message of key. It reads the message as a program that
+// ignores the field "text" does: JSON appears as JSON, and any other payload as base64.
 func expectListed(n *testkit.Node, key, payload, id string) {
 	n.T.Helper()
 	p := n.History(key, "")

@@ -4,9 +4,9 @@
 // A user's group is stored under its name, a control character and the user's ID. No command can
 // contain that character, so nobody else can name the group.
 //
-// A group without a user is a shared group. Backends and anonymous clients use those, and versions
-// before 0.4.0 have no others. A user who names a shared group gets a copy of it, because the group
-// may have been created for that user, or for several users.
+// A group without a user is a shared group. Backends and anonymous clients use those. A user who
+// names a shared group gets a copy of it, because in data from before 0.4.0, the groups of users
+// are stored as shared groups too.
 package usergroups
 
 import (

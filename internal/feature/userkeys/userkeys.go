@@ -7,8 +7,8 @@
 //     caches which keys it has entered, so further writes do not touch the index (cache.go).
 //   - Positions, marks and Web Push subscriptions need no entry, because their features already
 //     list them by user. A listing merges these lists with the entries (list.go).
-//   - A scan enters the keys that were written without an entry: by version 0.6.0, or under other
-//     settings (scan.go).
+//   - A scan enters the keys that have no entry, because they are older than the index, or were
+//     written under other settings (scan.go).
 //   - Entries do not expire. An erasure, or the leader's periodic sweep (sweep.go), removes those
 //     of empty keys, in a way that is safe during concurrent writes (remove.go).
 //

@@ -87,7 +87,7 @@ func (s *Service) appendBanned(ctx context.Context, banned []string, revoked []r
 }
 
 // isSeenAfter reports whether an item of seenSet shows that its user has connected after a
-// revocation with the given cutoff. This is the only trace of a return that 0.3.0 leaves.
+// revocation with the given cutoff. Data of 0.3.0 has no other trace of a return.
 func isSeenAfter(seen *store.Item, cutoff int64) bool {
 	const closingSeconds = 2 // The revocation itself makes the user leave, within this time.
 	if seen == nil {

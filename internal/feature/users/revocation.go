@@ -47,7 +47,7 @@ func (t *terms) includes(issuedAt int64) bool {
 // end returns the Unix second at which the revocation has no effect any more.
 func (t *terms) end() int64 { return max(t.Expires, t.Until) }
 
-// version orders the revocations of a user, including those that a node of 0.3.0 has made.
+// version orders the revocations of a user, including those that lack Made.
 func (t *terms) version() int64 { return cmp.Or(t.Made, max(t.Cutoff-1, 0)*1000) }
 
 func (t *terms) isAfter(other *terms) bool {

@@ -71,8 +71,8 @@ func Replace(w Writer, e *store.Entry) bool {
 	return isAccepted
 }
 
-// adopt finds the versions that were stored without store.Entry.Replaces, as gopush 0.5.0 stores
-// them. It adds each version to its series, and removes the message that the version replaces.
+// adopt finds the versions that were stored without store.Entry.Replaces, as in data of 0.5.0.
+// It adds each version to its series, and removes the message that the version replaces.
 func (s *state) adopt(w Writer) {
 	var found []message.Message
 	for m := range w.MessagesAfter(s.indexed) {

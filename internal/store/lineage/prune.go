@@ -25,7 +25,7 @@ func (s *state) prune(w Writer) {
 	}
 }
 
-// maxForgottenChunks limits the work of a commit in a series that has grown under an older version.
+// maxForgottenChunks limits the work of a commit in a long series that was never pruned.
 const maxForgottenChunks = 512
 
 // forgetChunks removes the chunks of a series that have only IDs below the given one, except for

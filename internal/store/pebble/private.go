@@ -50,8 +50,8 @@ func restrictFile(name string, err error) {
 // Unwrap implements vfs.FS.
 func (p privateFS) Unwrap() vfs.FS { return p.FS }
 
-// restrict removes the permissions of other users from dir and its files, which an earlier version
-// of gopush may have created.
+// restrict removes the permissions of other users from dir and its files, which may have been
+// created with wider permissions.
 func (privateFS) restrict(dir string) error {
 	err := restrictTo(privateDirMode, dir)
 	entries, readErr := os.ReadDir(dir)

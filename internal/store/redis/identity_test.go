@@ -30,9 +30,8 @@ func TestIdentity(t *testing.T) {
 	eventually(t, "an emptied Redis has another ID", func() bool { return s.Identity() != id && s.Identity() != "" })
 }
 
-// TestIdentityOfThePreviousVersion opens data from the previous release of gopush, which did not
-// store the random ID that Store.Identity returns. The store must add that ID as soon as Redis
-// accepts writes.
+// TestIdentityOfThePreviousVersion opens data that lacks the random ID that Store.Identity returns.
+// The store must add that ID as soon as Redis accepts writes.
 func TestIdentityOfThePreviousVersion(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

@@ -21,7 +21,7 @@ def test_position_is_that_of_the_key(gopush, key, monkeypatch):
         refusal(503, "unavailable"),
         refusal(403, "api_key_rights"),
         (200, {}, b"<html>"),
-        (200, {}, b'{"key": "k", "last": "5-0"}'),  # This is how version 0.9.0 responds.
+        (200, {}, b'{"key": "k", "last": "5-0"}'),  # This response lacks the position.
     ],
 )
 def test_position_is_a_minute_ago_after_a_failure(connect, proxy, failure):

@@ -9,7 +9,7 @@ CREATE OR REPLACE FUNCTION gopush.raise_ids_v1() RETURNS void LANGUAGE sql AS $$
            gopush.raise_sequence_v1('gopush.consumers_id_seq')
 $$;
 
--- repair_ids gives new IDs to the keys and consumers that share one, which version 0.3.0 allowed.
+-- repair_ids gives new IDs to the keys and consumers that share one, as they can in data of 0.3.0.
 -- Nothing shows to which of the keys a shared message was pushed, so the function removes those
 -- messages and declares a loss. It reads two whole tables, but locks only the rows that it changes.
 CREATE OR REPLACE FUNCTION gopush.repair_ids() RETURNS void

@@ -18,7 +18,7 @@ test("after a failure, position returns the time of a minute ago", async (t) => 
     refuse(503, "unavailable"),
     refuse(403, "api_key_rights"),
     new Response("<html>"),
-    Response.json({ key: "k", last: "5-0" }), // This is how version 0.9.0 responds.
+    Response.json({ key: "k", last: "5-0" }), // This response lacks the position.
   ];
   for (const failure of failures) {
     const { url, requests } = await startProxy(t, () => failure);
