@@ -21,3 +21,10 @@ func (h *Hub) LockOtherBucket(key string) (unlock func()) {
 
 // IsChangingEpoch reports whether the hub has left one epoch and not yet entered the next.
 func (h *Hub) IsChangingEpoch() bool { return h.clock.isChangingEpoch() }
+
+// CountMissing returns how many messages the safety net has noted as missing from their channels.
+func (h *Hub) CountMissing() int {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	return len(h.net.missing)
+}

@@ -225,3 +225,28 @@ func TestLateAppendWakesBlockingRead(t *testing.T) {
 		})
 	}
 }
+
+// The list of missing messages is limited, so healthy keys would crowd out those that need a repair.
+func TestSafetyNetNotesOnlyChannelsThatAreBehind(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		backend := newFaultyStore()
+		h, _ := openWithNet(t, backend, true)
+		countAfterCheck := func() int {
+			h.CheckSoon("k")
+			time.Sleep(1500 * time.Millisecond)
+			return h.CountMissing()
+		}
+
+		publish(t, h, push("k", "delivered", time.Hour))
+		if n := countAfterCheck(); n != 0 {
+			t.Errorf("%d messages are noted as missing from a channel that is current, want 0", n)
+		}
+
+		other, _ := openOwner(t, backend, "other")
+		publish(t, other, push("k", "unreported", time.Hour))
+		if n := countAfterCheck(); n != 1 {
+			t.Errorf("%d messages are noted as missing after an unreported push, want 1", n)
+		}
+	})
+}

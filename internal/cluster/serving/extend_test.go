@@ -1,0 +1,28 @@
+package serving
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// The other processes stop waiting for a process whose lease has ended, so a write that returns
+// late must not bring the lease back.
+func TestOnlyAHeldLeaseIsExtended(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(Config{})
+		l.ends.Store(int64(time.Second))
+
+		l.extend(int64(3 * time.Second))
+		time.Sleep(2 * time.Second)
+		if !l.IsHeld() {
+			t.Error("a lease that was extended in time has ended")
+		}
+
+		time.Sleep(time.Second)
+		l.extend(int64(time.Minute))
+		if l.IsHeld() {
+			t.Error("a lease that had ended is held again")
+		}
+	})
+}
