@@ -73,10 +73,10 @@ func TestDemoCleansUpAfterInterrupt(t *testing.T) {
 		signal   os.Signal
 	}{
 		{"before the clients connect", "node: ", os.Interrupt},
-		{"while it pushes", "devices: ", os.Interrupt},
-		{"while clients are offline", "devices are gone", syscall.SIGTERM},
+		{"while it pushes", "clients: ", os.Interrupt},
+		{"while clients are offline", "clients go offline", syscall.SIGTERM},
 		{"while the node is down", "kill -9", os.Interrupt},
-		{"when its terminal is closed", "devices come back", syscall.SIGHUP},
+		{"when its terminal is closed", "clients reconnect", syscall.SIGHUP},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()

@@ -75,14 +75,14 @@ func (c *clusterRun) triggerEvent(ctx context.Context, line int) error {
 	switch line {
 	case count / 5:
 		n := c.clients.disconnectThird()
-		c.progress.printf("line %s: %s devices are gone", at, withCommas(n))
+		c.progress.printf("line %s: %s clients go offline", at, withCommas(n))
 	case count * 2 / 5:
 		c.progress.printf("line %s: kill -9 of node %s", at, nodeName(killedNode))
 		c.pusher.recordKill()
 		c.processes.nodes[killedNode].kill()
 	case count * 3 / 5:
 		n := c.clients.reconnectThird(ctx)
-		c.progress.printf("line %s: %s devices come back", at, withCommas(n))
+		c.progress.printf("line %s: %s clients reconnect", at, withCommas(n))
 	case count * 4 / 5:
 		c.progress.printf("line %s: node %s is started again", at, nodeName(killedNode))
 		return c.processes.nodes[killedNode].restart(ctx)

@@ -86,7 +86,7 @@ func (r *run) execute(ctx context.Context, nodes []string, status func() string,
 	start := time.Now()
 	watchCtx, stopWatching := context.WithCancel(ctx)
 	defer r.progress.watch(watchCtx, func() string {
-		return fmt.Sprintf("%s, %s devices connected, %s delivered", status(), withCommas(int(clients.connected.Load())), withCommas(int(clients.delivered.Load())))
+		return fmt.Sprintf("%s, %s clients connected, %s delivered", status(), withCommas(int(clients.connected.Load())), withCommas(int(clients.delivered.Load())))
 	}).Wait()
 	defer stopWatching()
 
@@ -98,11 +98,11 @@ func (r *run) execute(ctx context.Context, nodes []string, status func() string,
 		where += fmt.Sprintf(", on %d nodes", len(nodes))
 	}
 	tcp, webSocket := clients.countProtocols()
-	r.progress.printf("devices: %s connected, %s TCP and %s WebSocket, in %s", withCommas(tcp+webSocket), withCommas(tcp), withCommas(webSocket), where)
+	r.progress.printf("clients: %s connected, %s TCP and %s WebSocket, in %s", withCommas(tcp+webSocket), withCommas(tcp), withCommas(webSocket), where)
 	if err := pushAll(ctx); err != nil {
 		return Report{}, err
 	}
-	r.progress.printf("all lines are pushed; waiting for the devices")
+	r.progress.printf("all lines are pushed; waiting for the clients")
 	if err := clients.waitForDelivery(ctx); err != nil {
 		return Report{}, err
 	}

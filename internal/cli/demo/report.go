@@ -34,11 +34,11 @@ func (r *Report) Err() error {
 func (r *Report) Print(out io.Writer) error {
 	t := newTable(out)
 	t.row("pushed", r.Lines*r.Rooms, "%s lines of %s to each of %s rooms", withCommas(r.Lines), r.Text, withCommas(r.Rooms))
-	t.row("delivered", r.Delivered, "of %s, to %s devices", withCommas(r.Lines*r.Devices), withCommas(r.Devices))
-	t.row("lost", r.Lost, "never came")
+	t.row("delivered", r.Delivered, "of %s, to %s clients", withCommas(r.Lines*r.Devices), withCommas(r.Devices))
+	t.row("lost", r.Lost, "never arrived")
 	t.faultRows(r.Counts)
-	t.row("gaps", r.Gaps, "told to devices by the node")
-	t.row("reconnects", r.Reconnects, "of devices that were away, and after kill -9: the node was down for %v", r.Down.Round(time.Millisecond))
+	t.row("gaps", r.Gaps, "notices of missing messages")
+	t.row("reconnects", r.Reconnects, "after being offline, or after kill -9 took the node down for %v", r.Down.Round(time.Millisecond))
 	fmt.Fprintf(t, "%-12s\t%.1f\t\n\n", "seconds", r.Took.Seconds())
 	return t.finish(r.Live, r.CaughtUp)
 }
@@ -71,11 +71,11 @@ func (r *ClusterReport) Print(out io.Writer) error {
 		withCommas(r.Lines*r.Rooms), withCommas(r.Lines), r.Text, withCommas(r.Rooms), clusterNodes)
 	t.row("refused", r.Refused, "attempts after kill -9 of a node, made again")
 	t.row("unanswered", r.Unanswered, "attempts without an answer, made again with the same idempotency key")
-	t.row("delivered", r.Delivered, "of %s, to %s devices on all nodes", withCommas(r.Lines*r.Devices), withCommas(r.Devices))
-	t.row("lost", r.Lost, "were acknowledged and never came")
+	t.row("delivered", r.Delivered, "of %s, to %s clients on all nodes", withCommas(r.Lines*r.Devices), withCommas(r.Devices))
+	t.row("lost", r.Lost, "were acknowledged and never arrived")
 	t.faultRows(r.Counts)
-	t.row("gaps", r.Gaps, "told to devices by a node")
-	t.row("reconnects", r.Reconnects, "of devices that were away, or whose node was killed")
+	t.row("gaps", r.Gaps, "notices of missing messages")
+	t.row("reconnects", r.Reconnects, "after being offline, or after their node was killed")
 	fmt.Fprintf(t, "%-12s\t%.1f s\t  after kill -9 every room was pushed to again; a node that is not heard of is out after %v\n", "recovered", r.Recovered.Seconds(), r.Session)
 	fmt.Fprintf(t, "%-12s\t%.1f s\t  in all\n\n", "took", r.Took.Seconds())
 	return t.finish(r.Live, r.CaughtUp)
@@ -95,9 +95,9 @@ func (t table) row(name string, n int, note string, args ...any) {
 }
 
 func (t table) faultRows(c Counts) {
-	t.row("doubled", c.Duplicated, "came again")
-	t.row("out of order", c.OutOfOrder, "came after a later line")
-	t.row("altered", c.Altered, "are no line that was pushed")
+	t.row("doubled", c.Duplicated, "arrived again")
+	t.row("out of order", c.OutOfOrder, "arrived after a later line")
+	t.row("altered", c.Altered, "differ from every pushed line")
 }
 
 // finish adds the latencies and writes the table.

@@ -21,13 +21,13 @@ func TestReportPrintsTable(t *testing.T) {
 	}
 	const want = `
   pushed           30,000  3,000 lines of /some/text to each of 10 rooms
-  delivered     2,999,998  of 3,000,000, to 1,000 devices
-  lost                  2  never came
-  doubled               1  came again
-  out of order         12  came after a later line
-  altered               3  are no line that was pushed
-  gaps                  1  told to devices by the node
-  reconnects        1,234  of devices that were away, and after kill -9: the node was down for 123ms
+  delivered     2,999,998  of 3,000,000, to 1,000 clients
+  lost                  2  never arrived
+  doubled               1  arrived again
+  out of order         12  arrived after a later line
+  altered               3  differ from every pushed line
+  gaps                  1  notices of missing messages
+  reconnects        1,234  after being offline, or after kill -9 took the node down for 123ms
   seconds            31.2
 
   latency          p50     p90      p99     p99.9        max   messages

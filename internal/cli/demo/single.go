@@ -59,14 +59,14 @@ func (r *singleNodeRun) triggerEvent(ctx context.Context, line int) {
 	switch line {
 	case count / 5:
 		n := r.clients.disconnectThird()
-		r.progress.printf("line %s: %s devices are gone", at, withCommas(n))
+		r.progress.printf("line %s: %s clients go offline", at, withCommas(n))
 	case count / 2:
 		r.progress.printf("line %s: kill -9 of the node", at)
 		// The crash runs in the background, so that it can interrupt the next push.
 		r.node.crash(ctx)
 	case count * 3 / 4:
 		n := r.clients.reconnectThird(ctx)
-		r.progress.printf("line %s: %s devices come back", at, withCommas(n))
+		r.progress.printf("line %s: %s clients reconnect", at, withCommas(n))
 	}
 }
 
@@ -84,7 +84,7 @@ func (r *singleNodeRun) push(ctx context.Context, line int) error {
 	if err != nil {
 		return err
 	}
-	r.progress.printf("line %s: the node is back after %v; its answer was cut off, %d of %d rooms had it; going on from there",
+	r.progress.printf("line %s: the node is back after %v; %d of %d rooms already had the line whose push was interrupted",
 		withCommas(line+1), r.node.downtime.Round(time.Millisecond), duplicates, r.cfg.Rooms)
 	return nil
 }

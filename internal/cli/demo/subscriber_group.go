@@ -95,7 +95,7 @@ func (g *subscriberGroup) connect(ctx context.Context, within time.Duration) err
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-timeout.C:
-			return fmt.Errorf("only %d of %d devices connected within %v%s; is \"ulimit -n\" high enough?",
+			return fmt.Errorf("only %d of %d clients connected within %v%s; is \"ulimit -n\" high enough?",
 				n, len(g.subscribers), within, g.lastErrSuffix())
 		}
 	}
