@@ -4,8 +4,9 @@
 # measured beside, and "deps.sh sdk", "deps.sh examples", "deps.sh lint" and "deps.sh site" for the
 # JavaScript package, the examples, the linters and the website of the manual. The test that needs
 # Metro calls "deps.sh metro" itself, and "go test -run" calls "deps.sh refresh" to compile a changed
-# JavaScript package. "deps.sh guest" installs the tools of "make check-packages", and
-# "deps.sh frameworks" the web frameworks that only "make test-all" needs.
+# JavaScript package. "deps.sh guest" installs the tools of "make check-packages",
+# "deps.sh million" those of "make bench-million", and "deps.sh frameworks" the web frameworks that
+# only "make test-all" needs.
 set -eu
 
 PATH=$PATH:/usr/sbin # where Debian has servers
@@ -90,8 +91,13 @@ needFrameworks() {
 	need "the manual's code for Laravel" php-guzzlehttp-guzzle /usr/share/php/GuzzleHttp/autoload.php
 }
 
-needGuestTools() {
+needEmulator() {
 	need "virtual machine" qemu-system-x86 qemu-system-x86_64
+	need "files of the virtual machine" cpio cpio
+}
+
+needGuestTools() {
+	needEmulator
 	need "disks of the virtual machine" qemu-utils qemu-img
 	need "disks of the virtual machine" e2fsprogs mke2fs
 	need "Debian for the virtual machine" mmdebstrap mmdebstrap
@@ -218,6 +224,7 @@ install() {
 case ${1:-tests} in
 peers) needServers ;;
 guest) needGuestTools ;;
+million) needEmulator ;;
 frameworks) needFrameworks ;;
 sdk | examples | lint | site) needJavaScript ;;
 tests)
