@@ -62,7 +62,6 @@ contents:
   - {dst: /usr/share/doc/gopush/docs/reference, type: dir}
   - {dst: /usr/share/doc/gopush/docs/migrate, type: dir}
   - {dst: /usr/share/doc/gopush/docs/internals, type: dir}
-  - {dst: /usr/share/doc/gopush/docs/internals/plots, type: dir}
   - {dst: /usr/share/licenses/gopush, type: dir, packager: rpm}
   - src: ${STAGE}/share/*
     dst: /usr/share/gopush/

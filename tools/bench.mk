@@ -6,7 +6,7 @@ RUNS  ?= 3
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-.PHONY: bench measure grow bench-peers bench-redis bench-cluster bench-keys bench-crowd bench-release bench-app bench-tls bench-pages bench-morph bench-render peers-deps
+.PHONY: bench measure grow bench-peers bench-million bench-release bench-app bench-tls bench-pages bench-render peers-deps
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
@@ -21,23 +21,16 @@ measure: build bin/gopush-bench bin/floor ## Run the main loads of gopush-bench 
 	bin/gopush-bench idle --protocol tcp,ws
 
 USERS ?= 10000
-grow: build bin/appload ## Measure the app of "gopush init" on each store, with USERS users (default 10000; about 3 minutes) and with a tenth of them
+grow: build bin/appload ## Measure the size of each store with USERS users (default 10000; about 2 minutes)
 	bin/appload -in-flight 32 $(ARGS) grow:$(USERS)
 
-bench-peers: build bin/gopush-bench bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 50 minutes); ONLY=REGEXP selects loads
+bench-peers: build bin/gopush-bench bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 20 minutes); ONLY=REGEXP selects loads
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' run
 
-bench-redis: build bin/gopush-bench bin/peers ## Run only the part of bench-peers that compares Redis commands with redis-server (about 3 minutes)
-	bin/peers -runs $(RUNS) -only '^redis-' run
-
-bench-cluster: build bin/gopush-bench bin/peers ## Run only the cluster part of bench-peers (about 4 minutes)
-	bin/peers -runs $(RUNS) -only '^cluster-' run
-
-bench-keys: build bin/gopush-bench bin/centrifuge bin/peers ## Run only the part of bench-peers with many keys in Redis or PostgreSQL (about 5 minutes)
-	bin/peers -runs $(RUNS) -only '^keys-' run
-
-bench-crowd: build bin/crowd bin/peers ## Run only the part of bench-peers with private messages during broadcasts and storms of connections (about 3 minutes)
-	bin/peers -runs $(RUNS) -only '^crowd-' run
+SUBSCRIBERS ?= 1000000
+bench-million: build bin/million ## Hold a million SUBSCRIBERS on one node in an emulated machine, and print its memory (needs Debian and 13 GB of memory; about 40 minutes)
+	@sh tools/deps.sh million
+	sh tools/million/run.sh $(SUBSCRIBERS)
 
 bench-release: RUNS = 5
 bench-release: build bin/gopush-bench bin/gopush-release bin/peers ## Compare the main loads with the last release, or with RELEASE=COMMIT, and fail if one has become slower (about 3 minutes); ONLY=REGEXP selects loads
@@ -47,13 +40,9 @@ bench-release: build bin/gopush-bench bin/gopush-release bin/peers ## Compare th
 bench-app: build bin/gopush-release bin/appload ## Measure the load of an app with inboxes, beside the last release and a table in PostgreSQL; ARGS selects stores, loads and sizes (see bin/appload -h)
 	bin/appload -gopush bin/gopush-release,bin/gopush $(ARGS)
 
-# There are two comparisons, because one process cannot hold the clients of all servers. Each writes
-# its tables into the benchmarks' pages, unless ARGS changes what is measured.
-COMPARE_TLS = bin/appload -stores pebble -in-flight 16 -rows 'broadcast|message|reconnect|heartbeat|receipt'
-
-bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, and write the tables (about 8 minutes)
-	$(COMPARE_TLS) -servers gopush,gopush-memory,gopush-xadd,mosquitto-qos1,gopush-unstored,mosquitto $(or $(ARGS),-table tls-mosquitto) compare:3000:5
-	$(COMPARE_TLS) -servers gopush,gopush-plain,centrifuge,nchan $(or $(ARGS),-table tls-web) compare:3000:5
+# With ARGS, a comparison only prints its results, because the manual states their conditions.
+bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, and write the table (about 4 minutes)
+	bin/appload -stores pebble -in-flight 16 -servers gopush,gopush-plain,centrifuge,mosquitto,nchan $(or $(ARGS),-table tls) compare:3000:5
 
 COMPARE_PAGES = bin/appload -stores pebble -in-flight 16 -servers gopush,mercure,nchan
 
@@ -61,11 +50,7 @@ bench-pages: build bin/mercure bin/appload ## Compare page views, reconnects and
 	$(COMPARE_PAGES) $(or $(ARGS),-table pages) pages:3000:5
 	$(COMPARE_PAGES) $(or $(ARGS),-table pages-h2) pages-h2:3000:5
 
-bench-morph: ROWS = 500
-bench-morph: deps-ci ## Compare a refresh of a table with Idiomorph and morphdom in Chromium (about 2 minutes); ROWS sets its size
-	$(GO) test -count=1 -v ./test/browser -run TestLiveMorphBesideItsRivals/chromium -morph-rows $(ROWS) | grep -v '^ *[=-][=-]'
-
-bench-render: bin/peers ## Write the tables and plots of the benchmarks from bench/results
+bench-render: bin/peers ## Write the tables of the benchmarks from bench/results
 	bin/peers render
 
 peers-deps: bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy ## Install the servers that bench-peers compares with a node
@@ -73,9 +58,6 @@ peers-deps: bin/floor bin/nats-server bin/centrifuge bin/durable-streams-referen
 
 bin/gopush-bench: FORCE
 	$(GO) build -o $@ ./bench/cmd/gopush-bench
-
-bin/crowd: FORCE
-	$(GO) -C tools build -o ../$@ ./crowd
 
 bin/nats-server: tools/go.mod
 	$(GO) build -modfile=tools/go.mod -o $@ github.com/nats-io/nats-server/v2

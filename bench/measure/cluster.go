@@ -30,9 +30,6 @@ type cluster struct {
 	nodes          int
 	pushToNonOwner bool
 	allOwnKeys     bool // all nodes own keys, as in production; pushes arrive at the first
-
-	registry string        // value of cluster.registry; "" means static
-	session  time.Duration // value of cluster.session_timeout; 0 keeps the default
 }
 
 // nodeCount returns the number of nodes in a cluster.
@@ -137,10 +134,7 @@ func (c *cluster) args(i int, admins []string, dir, store string, opts serverOpt
 		opts.store = InRedis
 	}
 	args = append(args, opts.nodeFlags()...)
-	args = append(args, "--cluster.secret", "not secret: nobody else is here", "--cluster.registry", cmp.Or(c.registry, staticRegistry(admins)))
-	if c.session > 0 {
-		args = append(args, "--cluster.session-timeout", c.session.String())
-	}
+	args = append(args, "--cluster.secret", "not secret: nobody else is here", "--cluster.registry", staticRegistry(admins))
 	return append(args, c.protocol.userSettings()...)
 }
 

@@ -27,7 +27,7 @@ func newCentrifuge(host string) *centrifuge {
 // newCentrifugeFor returns a client for one of the protocols that are based on Centrifuge.
 func newCentrifugeFor(host string, p Protocol) *centrifuge {
 	if p.HasUsers() {
-		return newUserClient(host, p)
+		return newUserClient(host)
 	}
 	d := newCentrifuge(host)
 	d.hasDeltas = p == Deltas

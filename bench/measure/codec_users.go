@@ -20,7 +20,7 @@ const (
 
 // HasUsers reports whether each subscriber of the protocol has a JWT that names a user.
 func (p Protocol) HasUsers() bool {
-	return p == Presence || p == PresenceTLS || p == Devices
+	return p == Presence || p == PresenceTLS
 }
 
 // userSettings returns the flags that a node needs for a protocol with credentials.
@@ -31,11 +31,7 @@ func (p Protocol) userSettings() []string {
 	if !p.HasUsers() {
 		return nil
 	}
-	presence := "users"
-	if p == Devices {
-		presence = "off"
-	}
-	namespaces := fmt.Sprintf(`[{"prefix":%q,"subscribe":"users","presence":%q}]`, roomPrefix, presence)
+	namespaces := fmt.Sprintf(`[{"prefix":%q,"subscribe":"users","presence":"users"}]`, roomPrefix)
 	return []string{"--jwt.hmac-secret", jwtSecret, "--namespace", namespaces}
 }
 
@@ -58,11 +54,8 @@ func signJWT(user string) string {
 }
 
 // newUserClient returns a Centrifuge client for a protocol with users.
-func newUserClient(host string, p Protocol) *centrifuge {
+func newUserClient(host string) *centrifuge {
 	d := newCentrifuge(host)
 	d.hasUsers = true
-	if p == Devices {
-		d.options = `,"data":{"device":"phone"}`
-	}
 	return d
 }

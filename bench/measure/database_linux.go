@@ -18,16 +18,13 @@ import (
 // through the proxy that simulates network delay.
 type database struct{ url string }
 
-// baselineTables creates the tables that an application would use instead of gopush. Inserts into
-// them are the baseline with which pushes are compared. The primary key of app_messages lets the
-// application read the messages of a key in order. The only index of app_events is on its serial
-// number, which makes that table the cheapest durable outbox.
-const baselineTables = `
+// baselineTable creates the table that an application would use instead of gopush. Inserts into it
+// are the baseline with which pushes are compared. Its primary key lets the application read the
+// messages of a key in order.
+const baselineTable = `
 	CREATE TABLE app_messages (
 		key text, id bigint GENERATED ALWAYS AS IDENTITY, created timestamptz NOT NULL DEFAULT now(),
-		payload bytea NOT NULL, PRIMARY KEY (key, id));
-	CREATE TABLE app_events (
-		id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, key text NOT NULL, payload text NOT NULL)`
+		payload bytea NOT NULL, PRIMARY KEY (key, id))`
 
 // startDatabase starts a PostgreSQL server in a temporary directory.
 func startDatabase(ctx context.Context) (*database, *process, error) {
@@ -52,7 +49,7 @@ func startDatabase(ctx context.Context) (*database, *process, error) {
 	d := &database{url: localpg.URL(p.Public)}
 	err = waitUntilReady(p.exited, func() bool { return d.exec(ctx, "SELECT") == nil })
 	if err == nil {
-		err = d.exec(ctx, baselineTables)
+		err = d.exec(ctx, baselineTable)
 	}
 	if err != nil {
 		log, _ := os.ReadFile(filepath.Join(dir.Path, "log"))
@@ -108,21 +105,6 @@ func (d *database) exec(ctx context.Context, sql string, args ...any) error {
 		_, err := conn.Exec(ctx, sql, args...)
 		return err
 	})
-}
-
-// queryInt runs a query whose result is one number.
-func (d *database) queryInt(ctx context.Context, sql string) (n int, err error) {
-	err = d.withConn(ctx, func(conn *pgx.Conn) error { return conn.QueryRow(ctx, sql).Scan(&n) })
-	return n, err
-}
-
-// settle does the work that autovacuum and the checkpointer would otherwise do at some time during
-// the next measurement.
-func (d *database) settle(ctx context.Context) error {
-	if err := d.exec(ctx, "VACUUM (ANALYZE)"); err != nil {
-		return err
-	}
-	return d.exec(ctx, "CHECKPOINT")
 }
 
 // countMessages compares the number of stored messages of each key with the expected number.
@@ -187,13 +169,4 @@ func (s *sharedStore) connectInserter(ctx context.Context) (writer, error) {
 		}
 		return []any{keys, payloads}
 	}}, err
-}
-
-// connectCaller returns a function that connects a writer through the delay proxy, if there is one.
-// The writer runs sql once for each message, with the key and the payload as parameters.
-func (s *sharedStore) connectCaller(sql string) func(context.Context) (writer, error) {
-	return func(ctx context.Context) (writer, error) {
-		conn, err := pgx.Connect(ctx, s.address)
-		return &sqlWriter{conn, sql, func(one []push) []any { return []any{one[0].key, string(one[0].payload)} }}, err
-	}
 }

@@ -117,6 +117,7 @@ func (c *httpConn) write(method, path, headers string, body []byte) error {
 
 // writeEach calls write concurrently for each stream, with a connection that nobody else is using.
 func (s *durableServer) writeEach(ctx context.Context, streams int, write func(c *httpConn, stream int) error) error {
+	const requestsInFlight = 64
 	workers := min(streams, requestsInFlight)
 	return runTogether(ctx, workers, func(ctx context.Context, first int) error {
 		c, err := dialHTTPConn(ctx, s.server.Admin)

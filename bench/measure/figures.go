@@ -1,27 +1,10 @@
 package measure
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
-	"time"
 )
-
-// DeadlinesConfig configures Deadlines. The subjects must be gopush with the protocol Devices.
-type DeadlinesConfig struct {
-	Config
-	Keys int           // keys, each with one deadline
-	Lead time.Duration // time from the first measured push until the deadlines
-}
-
-// RoomConfig configures Room. The subjects must be gopush with the protocol Devices, and the store
-// must be shared.
-type RoomConfig struct {
-	Config
-	Small, Large int  // the numbers of members
-	Phones       bool // the members have iPhones instead of browsers
-}
 
 // FigureReport is the result of a measurement whose runs each yield the same few named figures.
 type FigureReport struct {
@@ -53,25 +36,6 @@ func (all figures) MarshalJSON() ([]byte, error) {
 		values[f.key] = f.value
 	}
 	return json.Marshal(values)
-}
-
-// measureFigures measures all subjects in turn. The report is also returned if the error wraps
-// ErrFailed.
-func (c *Config) measureFigures(ctx context.Context, title string, measure func(context.Context, subject) (FigureRun, error)) (*FigureReport, error) {
-	runs, err := measureInTurn(ctx, c, func(ctx context.Context, s subject, runName string) (FigureRun, error) {
-		c.progress(runName)
-		run, err := measure(ctx, s)
-		run.Subject = s.name()
-		return run, err
-	})
-	if err != nil {
-		return nil, err
-	}
-	report := &FigureReport{Title: title, Runs: runs}
-	for _, run := range runs {
-		report.Tally.add(run.Tally)
-	}
-	return report, report.Tally.Err()
 }
 
 // WriteTable writes the report as a human-readable table.

@@ -50,9 +50,6 @@ func (g *gopush) startIn(ctx context.Context, dir string, opts serverOptions) (_
 	if g.protocol == Deltas {
 		args = append(args, "--namespace", `[{"prefix":"`+deltaPrefix+`","deltas":true}]`)
 	}
-	if opts.events {
-		args = append(args, "--events")
-	}
 	p, err := start(ctx, "ops", g.binary, args...)
 	if err == nil && g.protocol == Pusher {
 		p.Admin = p.Public // Laravel uses one address for clients and triggers.
@@ -66,7 +63,7 @@ func (g *gopush) subscriberCodec(t *Target) subscriberCodec {
 		return newWebSocketSubscriber(t.Public)
 	case Events, Lines:
 		return &httpStreamSubscriber{host: t.Public, events: g.protocol == Events}
-	case Centrifuge, Presence, PresenceTLS, Devices, Deltas, Filters:
+	case Centrifuge, Presence, PresenceTLS, Deltas:
 		return newCentrifugeFor(t.Public, g.protocol)
 	case Pusher:
 		return newPusherSubscriber(t.Public)
@@ -87,7 +84,7 @@ func (g *gopush) publisherCodec(t *Target, expire int) publisherCodec {
 	case Streams:
 		return streamWriter{}
 	}
-	p := &httpPublisher{host: t.Admin, expire: strconv.Itoa(expire), hasTags: g.protocol == Filters}
+	p := &httpPublisher{host: t.Admin, expire: strconv.Itoa(expire)}
 	if g.protocol == Deltas {
 		return &documentPublisher{publisherCodec: p}
 	}
@@ -98,10 +95,9 @@ func (g *gopush) publisherCodec(t *Target, expire int) publisherCodec {
 // /v1/push/KEY, and a batch goes to /v1/push in one request.
 type httpPublisher struct {
 	httpReplyParser
-	host    string
-	expire  string
-	hasTags bool   // single messages get the tag of their group; see FilterCount
-	body    []byte // reused buffer for the request body
+	host   string
+	expire string
+	body   []byte // reused buffer for the request body
 }
 
 func (*httpPublisher) hello() []byte { return nil }
@@ -109,9 +105,6 @@ func (*httpPublisher) hello() []byte { return nil }
 func (v *httpPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	if len(batch) == 1 {
 		target := "/v1/push/" + batch[0].key + "?expire=" + v.expire
-		if v.hasTags {
-			target += tagParameter(batch[0].payload)
-		}
 		return appendPost(dst, v.host, target, batch[0].payload), 1
 	}
 	v.body = append(v.body[:0], `{"messages":[`...)

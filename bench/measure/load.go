@@ -51,8 +51,6 @@ type LoadRun struct {
 	Subject string `json:"subject"`
 	// server CPU time per delivery in microseconds, including the handling of the push
 	CPUPerDelivery float64 `json:"cpu_us_per_delivery"`
-	// server CPU time per pushed message in microseconds, including all its deliveries
-	CPUPerMessage float64 `json:"cpu_us_per_message"`
 	// CPUPerDelivery divided by that of the preceding baseline run
 	BaselineRatio     float64 `json:"cpu_by_floor,omitempty"`
 	MessagesPerSecond float64 `json:"messages_per_second"`
@@ -183,9 +181,6 @@ func (r *LoadReport) columns() []column[LoadRun] {
 	}
 	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.BaselineRatio > 0 }) {
 		columns = slices.Insert(columns, 1, column[LoadRun]{"× floor", "%.2f", func(run LoadRun) float64 { return run.BaselineRatio }})
-	}
-	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return strings.HasSuffix(run.Subject, string(Filters)) }) {
-		columns = slices.Insert(columns, 0, column[LoadRun]{"µs CPU/message", "%.0f", func(run LoadRun) float64 { return run.CPUPerMessage }})
 	}
 	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.NodeRSS > 0 }) {
 		columns = append(columns, clusterColumns()...)

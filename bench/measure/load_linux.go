@@ -157,7 +157,6 @@ func (l *loadRun) result(costs []Cost, all stats, deliveries int) LoadRun {
 	run := LoadRun{
 		Subject:           l.subject.name(),
 		CPUPerDelivery:    divide(cost.CPU, n),
-		CPUPerMessage:     cost.CPU / messages,
 		MessagesPerSecond: messages / cost.Seconds,
 		Deliveries:        deliveries,
 		DeliveriesPerSec:  n / cost.Seconds,

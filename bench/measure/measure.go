@@ -103,13 +103,11 @@ const (
 
 	// The following protocols are Centrifuge, with a JWT that gives each connection its own user.
 	Presence Protocol = "presence" // the keys have presence
-	Devices  Protocol = "devices"  // subscribers name a device, so that their pongs acknowledge
 	// PresenceTLS is like Presence, and subscribers connect over TLS.
 	PresenceTLS Protocol = "presence-tls"
 
-	// The following protocols are Centrifuge, for one shared key and one message per push.
-	Deltas  Protocol = "deltas"  // subscribers ask for patches; see codec_delta.go
-	Filters Protocol = "filters" // subscribers have tag filters; see FilterCount
+	// Deltas is Centrifuge with one shared key, whose subscribers ask for patches.
+	Deltas Protocol = "deltas"
 )
 
 // Store says where a stored message must be before its push is acknowledged.

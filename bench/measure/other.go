@@ -28,18 +28,5 @@ func Stored(context.Context, StoreConfig) (*StoreReport, error) { return nil, er
 // Keys measures stored pushes to many keys. On this system it returns an error.
 func Keys(context.Context, KeysConfig) (*KeysReport, error) { return nil, errUnsupportedOS }
 
-// Outbox measures pushes from SQL. On this system it returns an error.
-func Outbox(context.Context, OutboxConfig) (*StageReport, error) { return nil, errUnsupportedOS }
-
-// Failover measures how a cluster recovers from the loss of a node. On this system it returns an
-// error.
-func Failover(context.Context, FailoverConfig) (*FailoverReport, error) { return nil, errUnsupportedOS }
-
-// Deadlines measures wake-ups. On this system it returns an error.
-func Deadlines(context.Context, DeadlinesConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
-
-// Room measures a wake-up with Web Push. On this system it returns an error.
-func Room(context.Context, RoomConfig) (*FigureReport, error) { return nil, errUnsupportedOS }
-
 // RunWorker runs a worker for a measurement. On this system it returns an error.
 func RunWorker(context.Context, io.Reader, io.Writer) error { return errUnsupportedOS }

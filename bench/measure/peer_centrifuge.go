@@ -12,7 +12,7 @@ import (
 // centrifugeServer is the server in tools/centrifuge. It is built on the library that defines the
 // Centrifuge protocol.
 type centrifugeServer struct {
-	protocol Protocol // Presence, PresenceTLS, Deltas or Filters; empty for plain clients
+	protocol Protocol // Presence, PresenceTLS or Deltas; empty for plain clients
 }
 
 func (s centrifugeServer) name() string { return strings.TrimSpace("centrifuge " + string(s.protocol)) }
@@ -66,7 +66,7 @@ func (s centrifugeServer) subscriberCodec(t *Target) subscriberCodec {
 }
 
 func (s centrifugeServer) publisherCodec(t *Target, expire int) publisherCodec {
-	p := &centrifugePublisher{host: t.Admin, expire: strconv.Itoa(expire), hasTags: s.protocol == Filters}
+	p := &centrifugePublisher{host: t.Admin, expire: strconv.Itoa(expire)}
 	if s.protocol == Deltas {
 		return &documentPublisher{publisherCodec: p}
 	}
@@ -76,9 +76,8 @@ func (s centrifugeServer) publisherCodec(t *Target, expire int) publisherCodec {
 // centrifugePublisher sends one request per message, because the server has no batch API.
 type centrifugePublisher struct {
 	httpReplyParser
-	host    string
-	expire  string
-	hasTags bool
+	host   string
+	expire string
 }
 
 func (*centrifugePublisher) hello() []byte { return nil }
@@ -86,9 +85,6 @@ func (*centrifugePublisher) hello() []byte { return nil }
 func (p *centrifugePublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	for _, m := range batch {
 		target := "/push/" + m.key + "?expire=" + p.expire
-		if p.hasTags {
-			target += tagParameter(m.payload)
-		}
 		dst = appendPost(dst, p.host, target, m.payload)
 	}
 	return dst, len(batch)

@@ -1,7 +1,6 @@
 package measure
 
 import (
-	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -31,16 +30,12 @@ type plan struct {
 	Shared  bool     // all connections subscribe to one key
 	Key     string   // the shared key, or the prefix of all keys
 	Servers []string // public addresses, assigned to connections in turn
-	// addresses for reconnecting after a server closes a connection; empty means no reconnect
-	Later []string
 	// Owners holds the node names of a cluster. If it is not empty, all keys are chosen so that the
 	// first node owns them.
 	Owners []string
 	// index of this subscriber loop; it serves the connections Part, Part+Parts, and so on
 	Part  int
 	Parts int // number of subscriber loops
-	// number of connections to open at a time, without TLS; 0 means maxConnecting
-	Connecting int
 
 	ring *ring.Ring // ring of Owners, built on first use
 }
@@ -77,24 +72,21 @@ func (p *plan) number(i int) int { return p.Part + i*p.Parts }
 type subscriberLoop struct {
 	plan
 	clock
-	epoll           int
-	wake            *os.File         // eventfd that interrupts epoll_wait
-	servers         []netip.AddrPort // resolved from plan.Servers
-	fallbackServers []netip.AddrPort // resolved from plan.Later
-	codec           subscriberCodec
-	poller          poller           // the codec if it implements poller, or nil
-	interactive     interactiveCodec // the codec if it implements interactiveCodec, or nil
-	subscribers     []subscriber     // indexed by the number in their epoll events
-	scheduled       []scheduledConn  // connections to be opened, in the order they are due
-	opening         int              // connections that are not subscribed yet
+	epoll       int
+	wake        *os.File         // eventfd that interrupts epoll_wait
+	servers     []netip.AddrPort // resolved from plan.Servers
+	codec       subscriberCodec
+	poller      poller           // the codec if it implements poller, or nil
+	interactive interactiveCodec // the codec if it implements interactiveCodec, or nil
+	subscribers []subscriber     // indexed by the number in their epoll events
+	scheduled   []scheduledConn  // connections to be opened, in the order they are due
+	opening     int              // connections that are not subscribed yet
 
 	receiverCounts []int // with Shared, how many connections have received each sequence number
 	delivered      int   // messages that have reached all their subscribers
 	arrived        int   // deliveries to all connections, without duplicates
-	hasFilters     bool  // connection i gets only the messages of the group i%FilterCount
 	usesTLS        bool  // connections use TLS
 	handshakes     chan handshakeResult
-	reconnects     int // reconnects after a server closed or refused a connection
 	stats
 
 	buf    []byte // read buffer
@@ -114,7 +106,6 @@ type subscriber struct {
 	fd           int           // socket; -1 if the connection is closed
 	socket       *socketConn   // reads from fd
 	resumes      bool          // the client has been subscribed before, so it resumes
-	reconnects   int           // number of reconnects to the fallback servers
 	hello        []byte        // first request, sent once the socket is connected; then nil
 	tlsConn      *tls.Conn     // nil without TLS, or before the socket is connected
 	due          time.Duration // when the connection was scheduled to open
@@ -126,10 +117,6 @@ type subscriber struct {
 
 func newSubscriberLoop(p plan) (*subscriberLoop, error) {
 	servers, err := resolve(p.Servers)
-	if err != nil {
-		return nil, err
-	}
-	fallbackServers, err := resolve(p.Later)
 	if err != nil {
 		return nil, err
 	}
@@ -150,8 +137,8 @@ func newSubscriberLoop(p plan) (*subscriberLoop, error) {
 	t, _ := d.(interactiveCodec)
 	return &subscriberLoop{
 		plan: p, clock: clock, epoll: epoll, wake: wake,
-		servers: servers, fallbackServers: fallbackServers, codec: d, poller: a, interactive: t,
-		hasFilters: protocolOf(subject) == Filters, usesTLS: protocolOf(subject).usesTLS(), handshakes: make(chan handshakeResult, maxConnecting),
+		servers: servers, codec: d, poller: a, interactive: t,
+		usesTLS: protocolOf(subject).usesTLS(), handshakes: make(chan handshakeResult, maxConnecting),
 		stats: newStats(), buf: make([]byte, readBytes), events: make([]unix.EpollEvent, 512),
 	}, nil
 }
@@ -169,12 +156,8 @@ func resolve(addrs []string) (all []netip.AddrPort, err error) {
 	return all, nil
 }
 
-// serverOf returns the address for connection i: its initial server or, once it has lost that
-// server, one of the fallback servers.
+// serverOf returns the address for connection i.
 func (s *subscriberLoop) serverOf(i int) netip.AddrPort {
-	if reconnects := s.subscribers[i].reconnects; reconnects > 0 {
-		return s.fallbackServers[(s.number(i)+reconnects)%len(s.fallbackServers)]
-	}
 	return s.servers[s.number(i)%len(s.servers)]
 }
 
@@ -236,7 +219,7 @@ func (s *subscriberLoop) grow(n int, rate float64) {
 
 // openDue opens connections that are due.
 func (s *subscriberLoop) openDue() error {
-	for len(s.scheduled) > 0 && s.opening < cmp.Or(s.Connecting, maxConnecting) {
+	for len(s.scheduled) > 0 && s.opening < maxConnecting {
 		now := s.now()
 		next := s.scheduled[0]
 		if next.due > now {
@@ -291,9 +274,6 @@ func (s *subscriberLoop) subscribeRequest(i int) []byte {
 	c, key := &s.subscribers[i], s.keyOf(s.number(i))
 	if d, ok := s.codec.(*centrifuge); ok && d.hasUsers {
 		d.token = signJWT(userName(s.number(i)))
-	}
-	if s.hasFilters {
-		s.codec.(*centrifuge).options = filterOption(i % FilterCount)
 	}
 	if r, ok := s.codec.(resumer); ok && c.resumes {
 		return r.resume(key, c.lastID)

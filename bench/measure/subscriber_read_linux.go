@@ -61,9 +61,6 @@ func (s *subscriberLoop) readOnce(i int, c *subscriber) (more bool, err error) {
 	switch {
 	case errors.Is(err, unix.EAGAIN):
 		return false, nil
-	case n <= 0 && len(s.fallbackServers) > 0:
-		s.reconnect(i)
-		return false, nil
 	case n <= 0 && c.subscribedAt == 0:
 		return false, fmt.Errorf("connection %d: ended before it was subscribed: %w", s.number(i)+1, errors.Join(err, net.ErrClosed))
 	case n <= 0:
@@ -74,28 +71,9 @@ func (s *subscriberLoop) readOnce(i int, c *subscriber) (more bool, err error) {
 	s.reads++
 	s.bytes += n
 	if err := s.handleData(i, s.buf[:n]); err != nil {
-		if len(s.fallbackServers) > 0 && c.subscribedAt == 0 {
-			s.reconnect(i) // Another server may accept the subscription.
-			return false, nil
-		}
 		return false, fmt.Errorf("connection %d: %w", s.number(i)+1, err)
 	}
 	return more, nil
-}
-
-// reconnect reconnects connection i to another server after its server has closed or refused it. If
-// the connection was not subscribed, it waits briefly first.
-func (s *subscriberLoop) reconnect(i int) {
-	const again = 50 * time.Millisecond
-	c := &s.subscribers[i]
-	lost := scheduledConn{i: i, due: s.now()}
-	if c.subscribedAt == 0 {
-		lost.due += again
-	}
-	s.closeConn(c)
-	c.reconnects++
-	s.reconnects++
-	s.scheduled = append(s.scheduled, lost)
 }
 
 // sendHello sends the hello of the newly established connection i, and then tells epoll to report
@@ -103,10 +81,6 @@ func (s *subscriberLoop) reconnect(i int) {
 func (s *subscriberLoop) sendHello(i int) error {
 	c := &s.subscribers[i]
 	if n, err := unix.Write(c.fd, c.hello); n != len(c.hello) {
-		if len(s.fallbackServers) > 0 {
-			s.reconnect(i)
-			return nil
-		}
 		return fmt.Errorf("connection %d to %s: %w", s.number(i)+1, s.serverOf(i), err)
 	}
 	c.hello = nil
@@ -193,14 +167,7 @@ func (s *subscriberLoop) handleMessage(i int, it item, now time.Duration) error 
 		return fmt.Errorf("%w: it is for key %d, and came to one of key %d", errMessage, a.key, key)
 	}
 	a.id = it.id
-	own := a // own.seq counts only the messages that the connection should get
-	if s.hasFilters {
-		if groupOf(a.seq) != i%FilterCount {
-			return fmt.Errorf("%w: it does not pass the connection's filter", errMessage)
-		}
-		own.seq = inGroup(i%FilterCount, a.seq)
-	}
-	if c := &s.subscribers[i]; c.record(own, &s.tally) {
+	if c := &s.subscribers[i]; c.record(a, &s.tally) {
 		s.recordDelivery(c, a, now)
 	}
 	return nil
@@ -241,11 +208,7 @@ func (s *subscriberLoop) recordDelivery(c *subscriber, a receivedMessage, now ti
 		s.receiverCounts = slices.Grow(s.receiverCounts, more)[:len(s.receiverCounts)+more]
 	}
 	s.receiverCounts[a.seq]++
-	receivers := len(s.subscribers)
-	if s.hasFilters {
-		receivers = int(inGroup(groupOf(a.seq), int64(receivers)))
-	}
-	if s.receiverCounts[a.seq] == receivers {
+	if s.receiverCounts[a.seq] == len(s.subscribers) {
 		s.delivered++
 	}
 }
@@ -257,11 +220,7 @@ func (s *subscriberLoop) countLost(last []int64) {
 		return
 	}
 	for i := range s.subscribers {
-		due := last[s.keyNumber(i)]
-		if s.hasFilters {
-			due = inGroup(i%FilterCount, due)
-		}
-		s.subscribers[i].countLost(due, &s.tally)
+		s.subscribers[i].countLost(last[s.keyNumber(i)], &s.tally)
 	}
 }
 

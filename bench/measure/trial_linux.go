@@ -33,15 +33,6 @@ type layout struct {
 	size        int  // payload size in bytes
 	expire      int  // lifetime of messages in seconds; 0 means unstored
 	maxStored   int  // maximum number of stored messages per key
-	events      bool // the node stores events for the backend
-	connecting  int  // see plan.Connecting
-	outbox      bool // the node reads an outbox in PostgreSQL
-
-	flags []string // further flags for gopush
-
-	servers []string // addresses to connect to, in turn; nil means all nodes
-	// addresses to reconnect to after losing the server; nil means no reconnect
-	fallbackServers []string
 }
 
 // newTrial starts a subject and a coordinator without connections yet.
@@ -60,22 +51,15 @@ func (c *Config) newTrial(ctx context.Context, s subject, l layout) (*trial, err
 
 // start starts the server. If it needs Redis or PostgreSQL, start starts that first.
 func (t *trial) start(ctx context.Context, c *Config) (err error) {
-	opts := serverOptions{maxStored: t.layout.maxStored, store: c.Store, events: t.layout.events, flags: t.layout.flags}
-	kind := c.Store
-	if t.layout.outbox {
-		kind = InPostgres
-	}
-	if kind.IsShared() {
+	opts := serverOptions{maxStored: t.layout.maxStored, store: c.Store}
+	if c.Store.IsShared() {
 		if _, ok := t.subject.(redisBacked); !ok {
 			return errors.New("only new processes of gopush, other, the clusters and centrifuge can be measured with Redis or PostgreSQL")
 		}
-		if t.store, err = startSharedStore(ctx, kind, c.Delay); err != nil {
+		if t.store, err = startSharedStore(ctx, c.Store, c.Delay); err != nil {
 			return err
 		}
 		opts.address = t.store.address
-	}
-	if t.layout.outbox {
-		opts.flags = append(opts.flags, "--postgres.outbox", "--postgres.url", opts.address)
 	}
 	t.server, err = t.subject.start(ctx, opts)
 	return err
@@ -91,7 +75,7 @@ func (t *trial) addClients(ctx context.Context, c *Config) (err error) {
 	if _, ok := t.subject.subscriberCodec(&target).(resumer); l.expire > 0 && !ok {
 		return errors.New("it keeps no messages for subscribers that are away: only \"broadcast\", \"unicast\" without --expire, \"connect\" and \"idle\" measure it")
 	}
-	p := plan{Subject: t.subject.name(), Target: target, Shared: l.shared, Key: uniqueKey(), Later: l.fallbackServers, Connecting: l.connecting}
+	p := plan{Subject: t.subject.name(), Target: target, Shared: l.shared, Key: uniqueKey()}
 	if protocolOf(t.subject).HasUsers() {
 		p.Key = roomPrefix + p.Key
 	} else if protocolOf(t.subject) == Deltas {
@@ -102,9 +86,6 @@ func (t *trial) addClients(ctx context.Context, c *Config) (err error) {
 		if len(t.server.nodes) > 0 && !t.server.allOwnKeys {
 			p.Owners = append(p.Owners, node.Name)
 		}
-	}
-	if l.servers != nil {
-		p.Servers = l.servers
 	}
 	if t.coordinator, err = c.newCoordinator(ctx, p, l.connections); err != nil {
 		return err

@@ -38,7 +38,6 @@ type report struct {
 	Subscribed int // subscribed connections
 	Arrived    int // deliveries to all connections, without duplicates
 	Through    int // messages that have reached all their subscribers
-	Moves      int // reconnects after a server closed or refused a connection
 	Err        string
 	Outcome    *snapshot // result of actionFinish
 }
@@ -170,7 +169,7 @@ func (w *worker) churn() {
 func (w *worker) report() {
 	s := w.loop
 	now := report{
-		Done: w.lastReport.Done, Arrived: s.arrived, Through: s.delivered, Moves: s.reconnects,
+		Done: w.lastReport.Done, Arrived: s.arrived, Through: s.delivered,
 		Subscribed: len(s.subscribers) - s.opening - len(s.scheduled),
 	}
 	if w.current.Number > now.Done && w.isDone() {
@@ -180,7 +179,7 @@ func (w *worker) report() {
 		}
 	}
 	urgent := now.Done > w.lastReport.Done || now.Through > w.lastReport.Through
-	changed := now.Arrived != w.lastReport.Arrived || now.Subscribed != w.lastReport.Subscribed || now.Moves != w.lastReport.Moves
+	changed := now.Arrived != w.lastReport.Arrived || now.Subscribed != w.lastReport.Subscribed
 	if urgent || changed && s.now() > w.lastReportAt+reportInterval {
 		w.lastReport, w.lastReportAt = now, s.now()
 		w.sendReport(now)

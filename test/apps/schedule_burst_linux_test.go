@@ -18,7 +18,7 @@ var (
 )
 
 // TestScheduleBurst checks pushes that are due at the same time. With -v and larger flags, it is also
-// the benchmark of bench/README.md.
+// a benchmark.
 func TestScheduleBurst(t *testing.T) {
 	testenv.Repetition(t)
 	testkit.ForEachStore(t, []string{"pebble", "postgres"}, func(t *testing.T, store []string) {

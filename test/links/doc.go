@@ -2,6 +2,6 @@
 // trip of 300 ms. A client must make progress, an idle link must carry only heartbeats, and a
 // vanished client must be released in the documented time.
 //
-// TestSlowLinks waits for about nine minutes, so it is a repetition. With -v, it prints the figures
-// of docs/internals/benchmarks.md. The other tests check the sizes and rules on which it rests.
+// TestSlowLinks waits for about nine minutes, so it is a repetition. The other tests check the
+// sizes and rules on which it rests.
 package links

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
-	"gopush/internal/testkit/server"
 	"gopush/internal/testkit/testenv"
 	"gopush/test/proof/lab"
 )
@@ -85,19 +84,6 @@ func startNode(t *testing.T, of subject, flags ...string) *site {
 		"--namespace", `[{"prefix":"room:","subscribe":"everybody","history":"everybody"},
 			{"prefix":"inbox:","personal":true,"inbox":true}]`)...)
 	s.pid, s.admin, s.pushPath = n.Cmd.Process.Pid, n.AdminURL(""), "/v1/push/"
-	return s
-}
-
-// startLibrary returns a site whose server is built on the Centrifuge library.
-func startLibrary(t *testing.T, of subject) *site {
-	s := newSite(t, of)
-	cmd := s.link.Server.Command(server.CentrifugeTool(t), "serve", "-addr", s.addr(), "-secret", secret)
-	output := new(testkit.SyncBuffer)
-	cmd.Stdout = output
-	t.Cleanup(server.Launch(t, cmd).Kill)
-	testkit.Eventually(t, "the server listens", func() bool { return output.String() != "" })
-	s.backend.Transport.(*http.Transport).DisableKeepAlives = true // The clients use the same port.
-	s.pid, s.admin, s.pushPath = cmd.Process.Pid, "http://"+s.addr(), "/push/"
 	return s
 }
 

@@ -1,7 +1,6 @@
 package links
 
 import (
-	"flag"
 	"io"
 	"net/http"
 	"slices"
@@ -12,8 +11,6 @@ import (
 	"gopush/internal/testkit/testenv"
 	"gopush/test/proof/lab"
 )
-
-var withLibrary = flag.Bool("links.library", false, "also measure the Centrifuge library")
 
 func TestSlowLinks(t *testing.T) {
 	testenv.Repetition(t)
@@ -43,9 +40,6 @@ func TestSlowLinks(t *testing.T) {
 		}
 		if s.is("centrifuge") && s.keys == 0 {
 			run("reason", s, testReasonFollowsOutput)
-		}
-		if *withLibrary && s.is("centrifuge", "protobuf", "centrifuge-go") && !s.hasTLS && s.transport == "" {
-			run("library", s, measureLibrary)
 		}
 	}
 	run("list", subject{name: "stream", kind: "stream"}, testList)
@@ -165,11 +159,6 @@ func testIdleFromTheStart(t *testing.T, of subject) {
 	s := startNode(t, of)
 	s.subscribe(defaultPingDelay)
 	s.expectHeartbeats(25 * time.Second)
-}
-
-func measureLibrary(t *testing.T, of subject) {
-	s := startLibrary(t, of)
-	s.measure(s.resume(defaultPingDelay, 300, 300), 3*time.Minute)
 }
 
 func testList(t *testing.T, of subject) {

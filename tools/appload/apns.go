@@ -9,38 +9,15 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"path"
-	"sync"
-	"sync/atomic"
 	"time"
 )
 
-const apnsLatency = 50 * time.Millisecond
-
-// mockAPNs accepts one notification for each phone.
-type mockAPNs struct {
-	*httptest.Server
-	arrivals sync.Map // the time.Time of each token's notification
-	count    atomic.Int64
-}
-
-func phoneToken(user string) string { return fmt.Sprintf("%064x", user) }
-
+// startAPNs starts the mock that the nodes' phone app needs. No load notifies a phone.
 func (r *rig) startAPNs() {
-	m := new(mockAPNs)
-	m.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
-		io.Copy(io.Discard, request.Body)
-		if _, isRepeated := m.arrivals.LoadOrStore(path.Base(request.URL.Path), time.Now()); isRepeated {
-			r.fail(fmt.Errorf("the notification to %s was repeated", request.URL.Path))
-		}
-		m.count.Add(1)
-		time.Sleep(apnsLatency)
-	}))
+	m := httptest.NewUnstartedServer(http.NotFoundHandler())
 	m.EnableHTTP2 = true
 	m.TLS = &tls.Config{Certificates: r.createCertificate()}
 	m.StartTLS()

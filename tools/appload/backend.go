@@ -20,9 +20,7 @@ const payload = `{"title":"3 people like your review","body":"Ada, Ben and Cleo 
 // These are options for the function message.
 const (
 	replacing = `,"replace":"likes"`
-	waking    = `,"wake_after":1`
 	silent    = `,"wake_after":0` // no deadline falls into a later row
-	delayed   = `,"delay":1`
 )
 
 const pushPath = "/backend/v1/push"
@@ -120,20 +118,6 @@ func (r *rig) awaitRestOf(pid int) {
 		before := cpuTime(pid)
 		time.Sleep(200 * time.Millisecond)
 		return cpuTime(pid)-before < 10*time.Millisecond
-	})
-}
-
-// addPhones registers a phone for each of the first n users.
-func (r *rig) addPhones(n int) { r.addPhonesTo(r.cluster[0], 0, n) }
-
-// addPhonesTo registers a phone for each of n users, whose numbers begin with first.
-func (r *rig) addPhonesTo(to *node, first, n int) {
-	send := func(phones ...string) {
-		r.post("http://"+to.admin+"/v1/phones/import", `{"phones":[`+strings.Join(phones, ",")+`]}`)
-	}
-	inBatches(n, 250, send, func(i int) string {
-		user := r.user(first + i)
-		return fmt.Sprintf(`{"user":%q,"app":"ios","token":%q}`, user, phoneToken(user))
 	})
 }
 

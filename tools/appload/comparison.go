@@ -135,7 +135,7 @@ func (c *comparison) awaitEndOfTurn(s *subject) time.Duration {
 
 // roundsOf returns the number of rounds for op. An operation that mostly waits gets fewer.
 func (c *comparison) roundsOf(op operation) int {
-	if op.do == nil || op.name == firstReceiptRow {
+	if op.do == nil {
 		return min(c.rounds, 3)
 	}
 	return c.rounds

@@ -19,7 +19,6 @@ const tableRounds = 3
 
 // A costTable is a table of the manual that shows the CPU time of some operations.
 type costTable struct {
-	page   string
 	stores []string
 	rows   []measurement // the rows that format needs
 	format func(costs) [][]string
@@ -53,45 +52,8 @@ func (c costs) median(store string, m measurement) cost {
 	return cost{generated.Median(onNodes), generated.Median(onStore)}
 }
 
-// costTables returns the tables by the names of their generated parts.
-func costTables() map[string]costTable {
-	return map[string]costTable{"inboxes": inboxTable(), "sql": sqlTable(), "campaign": campaignTable()}
-}
-
-func inboxTable() costTable {
-	// A notification is cheap, so it needs many users to outweigh the node's background work.
-	const manyUsers, manyMessages = "costs:2000:10", "costs:128:980"
-	operations := []struct {
-		label string
-		measurement
-	}{
-		{"A plain stored push, without TLS", measurement{"", unitRow}},
-		{"A push as the SDKs send it, to `/backend`", measurement{"pushes:3000", "package's push"}},
-		{"A notification to an open page, with its push and `wake_after=0`", measurement{manyUsers, "notification without a deadline"}},
-		{"The same with a wake-up, if the user does not look and has no phone", measurement{manyUsers, "notification"}},
-		{"A click, which marks a message as read", measurement{manyMessages, "click"}},
-		{"Opening a page for the first time, including the TLS handshake", measurement{manyMessages, "open a page"}},
-		{"Opening a page again, when the node remembers the key's IDs", measurement{manyMessages, "open it again"}},
-	}
-
-	t := costTable{page: generated.SummaryPage, stores: []string{"pebble", "redis", "postgres"}}
-	for _, op := range operations {
-		t.rows = append(t.rows, op.measurement)
-	}
-	t.format = func(c costs) [][]string {
-		rows := [][]string{{"Operation", "Embedded", "Redis", "PostgreSQL"}}
-		for _, op := range operations {
-			cells := []string{op.label}
-			for _, store := range t.stores {
-				median := c.median(store, op.measurement)
-				cells = append(cells, formatMillis(median.nodes+median.store))
-			}
-			rows = append(rows, cells)
-		}
-		return rows
-	}
-	return t
-}
+// sqlTableName names the generated part of the manual that has the sqlTable.
+const sqlTableName = "sql"
 
 // sqlTable compares the database's work for gopush with its work for a plain table.
 func sqlTable() costTable {
@@ -104,11 +66,11 @@ func sqlTable() costTable {
 		{"A repeated visit, with 980 unread messages", measurement{plainMany, "table: open a page"}, measurement{many, "open it again"}},
 		{"A first visit, with 15 unread messages", measurement{}, measurement{few, "open a page"}},
 		{"A first visit, with 980 unread messages", measurement{}, measurement{many, "open a page"}},
-		{"A notification, with 980 unread messages", measurement{plainMany, "table: notification"}, measurement{many, "notification without a deadline"}},
+		{"A notification, with 980 unread messages", measurement{plainMany, "table: notification"}, measurement{many, "notification"}},
 		{"A click, with 980 unread messages", measurement{plainMany, "table: click"}, measurement{many, "click"}},
 	}
 
-	t := costTable{page: generated.SummaryPage, stores: []string{"postgres"}}
+	t := costTable{stores: []string{"postgres"}}
 	for _, op := range operations {
 		t.rows = append(t.rows, op.gopush)
 		if op.plain.row != "" {
@@ -125,28 +87,6 @@ func sqlTable() costTable {
 				plain, ratio = formatMillis(base), generated.Number(gopush.store/base, 1)
 			}
 			rows = append(rows, []string{op.label, plain, formatMillis(gopush.store), ratio, formatMillis(gopush.nodes)})
-		}
-		return rows
-	}
-	return t
-}
-
-func campaignTable() costTable {
-	phone := measurement{"campaign:4000", "push and notify a phone"}
-	titles := map[string]string{"pebble": "Embedded", "redis": "Redis", "postgres": "PostgreSQL"}
-
-	t := costTable{page: generated.SummaryPage, stores: []string{"pebble", "redis", "postgres"}, rows: []measurement{phone}}
-	t.format = func(c costs) [][]string {
-		rows := [][]string{{"Store", "Leader, for each phone (ms)", "Store, for each phone (ms)", "A million phones, with one core each"}}
-		for _, store := range t.stores {
-			median := c.median(store, phone)
-			onStore := formatMillis(median.store)
-			if store == "pebble" {
-				onStore = "included in the leader's"
-			}
-			// The leader and the store work concurrently, so the slower one sets the time.
-			million := time.Duration(max(median.nodes, median.store)*1e6) * time.Millisecond
-			rows = append(rows, []string{titles[store], formatMillis(median.nodes), onStore, fmt.Sprintf("%.0f minutes", million.Minutes())})
 		}
 		return rows
 	}

@@ -22,15 +22,11 @@ const (
 	livePrefix = "live:"
 )
 
-// These rows need a restart of the node, so they follow the others.
-const firstReceiptRow, resumeRow, subscribeRow = "first receipt", "resume after a restart", "subscribe after a restart"
-
 // runCompare measures the servers of the flag -servers. Each client subscribes to its own inbox, to
 // a shared inbox, and to a shared key without receipts.
 func runCompare(r *rig, clients, rounds int) {
 	c := newComparison(r, rounds)
-	laterRows := []string{firstReceiptRow, resumeRow, subscribeRow}
-	if !slices.ContainsFunc(c.operations(clients), c.isSelected) && !slices.ContainsFunc(laterRows, r.rows.MatchString) {
+	if !slices.ContainsFunc(c.operations(clients), c.isSelected) {
 		r.fail(fmt.Errorf("-rows %q matches no row of a comparison; -h lists the rows", r.rows))
 		return
 	}
@@ -52,19 +48,9 @@ func runCompare(r *rig, clients, rounds int) {
 	}
 	r.printMemory()
 
-	c.resident.isComplete = true // Only gopush is restarted, so its memory would not be comparable.
-	c.measureFirstReceipts(clients)
 	c.dismissClients()
 	if r.table != "" && r.err() == nil {
-		r.check(c.writeTables())
-	}
-
-	if node := c.subjects[0]; node.name == "gopush" {
-		c.measureReturn(resumeRow, node)
-		for _, sub := range node.subscribers {
-			clear(sub.positions)
-		}
-		c.measureReturn(subscribeRow, node)
+		r.check(c.writeTable())
 	}
 }
 
@@ -132,42 +118,6 @@ func (c *comparison) operations(clients int) []operation {
 	}
 }
 
-// measureFirstReceipts measures a broadcast to devices that have had no receipt in the last hour. A
-// node then checks that their positions still exist. A restart makes it forget its checks, so the
-// row needs a store on disk.
-func (c *comparison) measureFirstReceipts(clients int) {
-	nodes := slices.DeleteFunc(slices.Clone(c.subjects), func(s *subject) bool { return s.storage != onDisk })
-	c.takeTurns(operation{
-		name: firstReceiptRow, label: "Broadcast to an inbox, with each client's first receipt in an hour (µs)",
-		n: clients, perTurn: clients, do: c.broadcast(c.news), wait: receiptDelay,
-		prepare: func(s *subject) {
-			c.restart(s)
-			c.reconnect(s, s.subscribers)
-			c.awaitReceipts(s, burstDelay)
-			c.awaitRestOf(s.pid)
-		},
-	}, nodes)
-}
-
-// measureReturn measures a node that knows none of the stored positions of its clients.
-func (c *comparison) measureReturn(name string, node *subject) {
-	if !c.rows.MatchString(name) {
-		return
-	}
-
-	c.restart(node)
-	all := node.subscribers
-	c.measure(name, len(all), func() {
-		c.reconnect(node, all)
-		c.awaitReceipts(node, 2*receiptDelay)
-	})
-	c.measure("the next broadcast", len(all), func() {
-		c.broadcast(c.news)(node, 0, len(all))
-		c.awaitReceipts(node, receiptDelay)
-	})
-	c.each(len(all), func(i int) { all[i].leave() })
-}
-
 func (c *comparison) reconnect(s *subject, clients []*subscriber) {
 	c.each(len(clients), func(i int) {
 		clients[i].leave()
@@ -183,13 +133,6 @@ func (c *comparison) broadcast(key string) func(s *subject, from, to int) {
 			sub.awaitMessage()
 		}
 	}
-}
-
-// restart ends the connections of a node's clients, and restarts the node.
-func (c *comparison) restart(s *subject) {
-	c.each(len(s.subscribers), func(i int) { s.subscribers[i].leave() })
-	c.restartNode(s.node)
-	s.pid = s.node.pid
 }
 
 // awaitReceipts waits for the given time, and then until a node has saved all its receipts. It

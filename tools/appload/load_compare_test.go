@@ -36,7 +36,7 @@ func TestVariantsDoOnlyTheirWork(t *testing.T) {
 			}
 			_, err = os.Stat(c.dir + "/" + s.node.name + "/LOCK")
 			isStored, isOnDisk := strings.Contains(stored, "teapot"), err == nil
-			if isStored != (w.storage != unstored) || isOnDisk != (w.storage == onDisk) {
+			if !isStored || isOnDisk != (w.storage == onDisk) {
 				t.Errorf("the message is stored: %v, on disk: %v; want %q", isStored, isOnDisk, w.storage)
 			}
 			if hasInboxes := strings.Contains(c.readFile(s.node.settings), "\ninbox "); hasInboxes != w.hasReceipts {
@@ -56,7 +56,7 @@ func TestMosquittoWithQoS1KeepsMessagesForOfflineClients(t *testing.T) {
 	if _, err := exec.LookPath("mosquitto"); err != nil {
 		t.Skip(`run "make peers-deps" first:`, err)
 	}
-	c, s := startComparison(t, binary, "mosquitto-qos1")
+	c, s := startComparison(t, binary, "mosquitto")
 	client := s.subscribers[0]
 	client.leave()
 	c.check(s.publish(client.keys[0]))
@@ -94,13 +94,13 @@ func TestTableSaysWhatEachServerDoes(t *testing.T) {
 		results:  []result{{label: "Reconnect", values: map[*subject][]float64{node: {2100, 999.6, 1050}}}},
 	}
 
-	lines := strings.Split(c.formatTable(true), "\n")
+	lines := strings.Split(c.formatTable(), "\n")
 	for _, want := range []string{
 		"| Work or cost | gopush | Nchan |",
 		"| Keeps a message for offline clients | on disk | in memory |",
 		"| Records that a client has received it | yes | no |",
-		"| Memory | 90 (70–90) | 8.2 |",
-		"| Reconnect | 1,050 (1,000–2,100) | not measured |",
+		"| Memory | 90 | 8.2 |",
+		"| Reconnect | 1,050 | not measured |",
 	} {
 		if !slices.Contains(lines, want) {
 			t.Errorf("the table lacks the line %q:\n%s", want, strings.Join(lines, "\n"))

@@ -33,14 +33,6 @@ func (r *rig) sample() sample {
 	return s
 }
 
-// skip advances s by the costs between two later samples, so that a row from s on leaves them out.
-func (s *sample) skip(from, to sample) {
-	s.nodes += to.nodes - from.nodes
-	s.store += to.store - from.store
-	s.trips += to.trips - from.trips
-	s.bytes += to.bytes - from.bytes
-}
-
 // measureUnit prints the headings, and measures a push without TLS and options to an admin
 // listener.
 func (r *rig) measureUnit() {

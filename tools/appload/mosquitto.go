@@ -21,7 +21,7 @@ const mosquittoSettings = `user root
 log_dest none
 allow_anonymous true
 set_tcp_nodelay true
-persistence %t
+persistence true
 listener %s 127.0.0.1
 certfile cert.pem
 keyfile key.pem
@@ -38,12 +38,12 @@ const (
 	mqttPing        = 0xc0
 )
 
-// startMosquitto starts the MQTT broker. If s has receipts, the clients have persistent sessions,
-// and messages have QoS 1, so that both the broker and the subscribers acknowledge them.
+// startMosquitto starts the MQTT broker. The clients have persistent sessions, and messages to
+// inboxes have QoS 1, so that both the broker and the subscribers acknowledge them.
 func (r *rig) startMosquitto(s *subject, public string) {
 	admin, file := r.freeAddress(), s.name+".conf"
 	port := func(address string) string { return strings.TrimPrefix(address, "127.0.0.1:") }
-	r.writeFile(file, fmt.Appendf(nil, mosquittoSettings, s.hasReceipts, port(public), port(admin)))
+	r.writeFile(file, fmt.Appendf(nil, mosquittoSettings, port(public), port(admin)))
 	s.pid = r.start(r.command("mosquitto", "-c", file), syscall.SIGKILL)
 	conn := r.dialWhenReady(s, admin)
 	if conn == nil {
@@ -58,7 +58,7 @@ func (r *rig) startMosquitto(s *subject, public string) {
 	var lastID atomic.Uint32
 	s.connect = func(s *subscriber) error { return s.connectMQTT(public) }
 	s.publish = func(key string) error {
-		if !s.hasReceipts || strings.HasPrefix(key, livePrefix) {
+		if strings.HasPrefix(key, livePrefix) {
 			_, err := conn.Write(mqttPacket(mqttPublish, mqttTopic(key)+payload))
 			return err
 		}
@@ -139,15 +139,13 @@ func (s *subscriber) connectMQTT(address string) error {
 		return err
 	}
 
-	topics, qos := "\x00\x01", "\x00" // The list of topics begins with the ID of the packet.
-	if s.subject.hasReceipts {
-		qos = "\x01"
-	}
+	const qos = "\x01"
+	topics := "\x00\x01" // The list of topics begins with the ID of the packet.
 	for _, key := range s.keys {
 		topics += mqttTopic(key) + qos
 	}
 	defer time.AfterFunc(time.Minute, func() { conn.Close() }).Stop()
-	_, err = conn.Write(append(mqttLogin(s.user, s.subject.resumes), mqttPacket(mqttSubscribe, topics)...))
+	_, err = conn.Write(append(mqttLogin(s.user, true), mqttPacket(mqttSubscribe, topics)...))
 	for unanswered := 2; err == nil && unanswered > 0; unanswered-- {
 		err = read()
 	}

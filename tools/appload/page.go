@@ -19,17 +19,13 @@ type page struct {
 	user, key string
 	onCommand func(string) // may be nil
 
-	socket    atomic.Pointer[socket]
-	isPassive atomic.Bool  // the page is a plain subscriber, which loads nothing
-	loads     chan string  // has the query of each partial load, or completeLoad
-	pending   atomic.Int64 // the loads that wait or are in progress
+	socket  atomic.Pointer[socket]
+	loads   chan string  // has the query of each partial load, or completeLoad
+	pending atomic.Int64 // the loads that wait or are in progress
 
 	want, got atomic.Int64 // numbers of messages
 	last      atomic.Int64 // the offset of the newest message
 	connects  atomic.Int64
-
-	lostAt  atomic.Pointer[time.Time] // set from the end of a connection until the next load
-	offline atomic.Int64              // the sum of those periods, in nanoseconds
 }
 
 const (
@@ -58,16 +54,6 @@ func closePages(pages []*page) {
 	}
 }
 
-// countPages returns how many pages meet a condition.
-func countPages(pages []*page, isMet func(*page) bool) (n int) {
-	for _, p := range pages {
-		if isMet(p) {
-			n++
-		}
-	}
-	return n
-}
-
 // open returns when the page shows its inbox.
 func (p *page) open() {
 	go p.runLoads()
@@ -86,7 +72,6 @@ func (p *page) stayConnected() {
 	for attempts := 0; ; attempts++ {
 		if p.serveConnection() {
 			attempts = 0
-			p.lostAt.CompareAndSwap(nil, new(time.Now()))
 		}
 		if !sleep(p.ctx, min(maxDelay, minDelay+rand.N(minDelay<<min(attempts, 5)))) {
 			return
@@ -164,15 +149,12 @@ func (p *page) runLoads() {
 		case <-p.ctx.Done():
 			return
 		case query := <-p.loads:
-			for failures := 0; !p.isPassive.Load() && !p.load(query); failures++ {
+			for failures := 0; !p.load(query); failures++ {
 				wait := min(250*time.Millisecond<<min(failures, 6), 10*time.Second) / 2
 				if !sleep(p.ctx, wait+rand.N(wait)) {
 					return
 				}
 				query = completeLoad
-			}
-			if lostAt := p.lostAt.Swap(nil); lostAt != nil {
-				p.offline.Add(int64(time.Since(*lostAt)))
 			}
 			p.pending.Add(-1)
 		}
@@ -184,15 +166,9 @@ func (p *page) load(query string) bool {
 	if query != completeLoad {
 		return p.call("inbox", query) != nil
 	}
-	// After a reconnect, the page already has the payloads.
-	brief := ""
-	if p.lostAt.Load() != nil {
-		brief = `,"gopush_brief":true`
-	}
-	const list = `"rpc":{"method":"gopush.inbox","data":{"key":%q,` + firstPage + `%s}}%s`
-	got := p.ask(list, p.key, "", brief)
+	got := p.call("inbox", firstPage)
 	if got != nil && got.RPC.Data.Next != "" && p.got.Load() > 0 {
-		got = p.ask(list, p.key, fmt.Sprintf(`,"before":%q`, got.RPC.Data.Next), brief)
+		got = p.call("inbox", firstPage+fmt.Sprintf(`,"before":%q`, got.RPC.Data.Next))
 	}
 	return got != nil
 }

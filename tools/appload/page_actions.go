@@ -5,7 +5,6 @@ package main
 import (
 	"fmt"
 	"strconv"
-	"strings"
 )
 
 // notify pushes a message, and returns when the page has sent all that the message causes.
@@ -36,20 +35,4 @@ func (p *page) mustCall(method, data string) *reply {
 		return new(reply)
 	}
 	return got
-}
-
-// markEach gives each message its own mark, and leaves the read marker where it is.
-func (p *page) markEach() {
-	for before := ""; ; {
-		list := p.mustCall("inbox", `"limit":100`+before).RPC.Data
-		var ids []string
-		for _, m := range list.Messages {
-			ids = append(ids, strconv.Quote(formatID(m.Offset)))
-		}
-		p.mustCall("mark", `"mark":"read","ids":[`+strings.Join(ids, ",")+`]`)
-		if list.Next == "" {
-			return
-		}
-		before = `,"before":` + strconv.Quote(list.Next)
-	}
 }

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"runtime"
 	"slices"
@@ -39,7 +38,7 @@ func (r result) ratio(s, base *subject) float64 {
 }
 
 // cell returns the figure of a server for a table.
-func (r result) cell(s *subject, withRange bool) string {
+func (r result) cell(s *subject) string {
 	values := r.values[s]
 	if len(values) == 0 {
 		return "not measured"
@@ -49,10 +48,7 @@ func (r result) cell(s *subject, withRange bool) string {
 	if r.showsHighest {
 		figure = slices.Max(values)
 	}
-	if !withRange || len(values) == 1 {
-		return round(figure)
-	}
-	return fmt.Sprintf("%s (%s–%s)", round(figure), round(slices.Min(values)), round(slices.Max(values)))
+	return round(figure)
 }
 
 // round formats a figure with a decimal only if it is small.
@@ -70,13 +66,10 @@ func medianAndRange(values []float64) string {
 	return fmt.Sprintf("%.1f (%.1f to %.1f)", generated.Median(values), slices.Min(values), slices.Max(values))
 }
 
-// writeTables writes the medians into the manual, and their ranges into the full results. The
-// current directory must be the root of the repository.
-func (c *comparison) writeTables() error {
-	return errors.Join(
-		generated.Update(generated.SummaryPage, map[string]string{c.table: c.formatTable(false) + describeConditions(c.version)}),
-		generated.Update(generated.ResultsPage, map[string]string{c.table: c.formatTable(true) + describeConditions(c.version)}),
-	)
+// writeTable writes the medians into the manual. The current directory must be the root of the
+// repository.
+func (c *comparison) writeTable() error {
+	return generated.Update(generated.Page, map[string]string{c.table: c.formatTable() + describeConditions(c.version)})
 }
 
 // describeConditions returns the paragraph that follows a table of results.
@@ -88,7 +81,7 @@ func describeConditions(version string) string {
 
 // formatTable returns a Markdown table with a column for each server. Its first rows say what each
 // server does.
-func (c *comparison) formatTable(withRanges bool) string {
+func (c *comparison) formatTable() string {
 	var rows [][]string
 	row := func(label string, cell func(*subject) string) {
 		cells := []string{label}
@@ -106,7 +99,7 @@ func (c *comparison) formatTable(withRanges bool) string {
 	row("Verifies a JWT", func(s *subject) string { return yesOrNo[s.checksJWT] })
 	row("Protocol of the publisher", func(s *subject) string { return s.publisher })
 	for _, r := range append([]result{c.resident}, c.results...) {
-		row(r.label, func(s *subject) string { return r.cell(s, withRanges) })
+		row(r.label, func(s *subject) string { return r.cell(s) })
 	}
 	return generated.Table(rows)
 }

@@ -5,7 +5,6 @@ package main
 import (
 	"bufio"
 	"fmt"
-	"io"
 	"maps"
 	"net"
 	"net/url"
@@ -29,22 +28,16 @@ type work struct {
 	publisher   string // the protocol of the backend
 }
 
-const onDisk, inMemory, unstored = "on disk", "in memory", "no"
+const onDisk, inMemory = "on disk", "in memory"
 
-const xadd = "Redis's `XADD`"
-
-// works has the work of each server, by its name in the flag -servers. The variants of gopush do
-// only the work of a peer, as far as their settings allow.
+// works has the work of each server, by its name in the flag -servers. The variant of gopush does
+// only the work of a peer, as far as its settings allow.
 var works = map[string]work{
-	"gopush":          {"gopush", onDisk, true, true, true, "HTTP"},
-	"gopush-memory":   {"gopush, like QoS 1", inMemory, true, true, true, "HTTP"},
-	"gopush-xadd":     {"gopush, like QoS 1, with `XADD`", inMemory, true, true, true, xadd},
-	"mosquitto-qos1":  {"Mosquitto, QoS 1", inMemory, true, true, false, "MQTT"},
-	"gopush-unstored": {"gopush, like QoS 0", unstored, false, false, true, "Redis's `PUBLISH`"},
-	"mosquitto":       {"Mosquitto, QoS 0", unstored, false, false, false, "MQTT"},
-	"gopush-plain":    {"gopush, without disk and receipts", inMemory, false, true, true, "HTTP"},
-	"centrifuge":      {"Centrifuge library", inMemory, false, true, true, "HTTP"},
-	"nchan":           {"Nchan", inMemory, false, false, false, "HTTP"},
+	"gopush":       {"gopush", onDisk, true, true, true, "HTTP"},
+	"mosquitto":    {"Mosquitto, QoS 1", inMemory, true, true, false, "MQTT"},
+	"gopush-plain": {"gopush, without disk and receipts", inMemory, false, true, true, "HTTP"},
+	"centrifuge":   {"Centrifuge library", inMemory, false, true, true, "HTTP"},
+	"nchan":        {"Nchan", inMemory, false, false, false, "HTTP"},
 }
 
 func serverNames() string { return strings.Join(slices.Sorted(maps.Keys(works)), ", ") }
@@ -94,9 +87,6 @@ func (r *rig) startSubject(name string) *subject {
 // runs the rig's program.
 func (r *rig) startVariant(s *subject, binary string) {
 	settings := r.readFile("gopush.toml")
-	if s.publisher == xadd { // The command has no option that turns wake-ups off.
-		settings = r.settingsWithoutPhones()
-	}
 	if s.storage != onDisk {
 		settings = strings.Replace(settings, `store = "pebble"`, `store = "memory"`, 1)
 	}
@@ -114,12 +104,6 @@ func (r *rig) useNode(s *subject, n *node) {
 	s.node, s.pid = n, n.pid
 	s.connect = func(s *subscriber) error { return s.connectSDK(n.public) }
 	s.publish = r.httpPublisher("http://" + n.admin + "/v1/push/%s?wake_after=0")
-	if s.publisher == xadd {
-		s.publish = r.streamPublisher(r.dialWhenReady(s, n.admin))
-	}
-	if s.storage == unstored {
-		s.publish = r.redisPublisher(r.dialWhenReady(s, n.admin))
-	}
 }
 
 // httpPublisher returns a function that posts a message. The format turns its key into a URL.
@@ -127,46 +111,6 @@ func (r *rig) httpPublisher(format string) func(key string) error {
 	return func(key string) error {
 		_, err := r.request("POST", fmt.Sprintf(format, url.PathEscape(key)), payload)
 		return err
-	}
-}
-
-// redisPublisher returns a function that sends the Redis command PUBLISH. Like an MQTT publisher
-// with QoS 0, the function does not wait for a reply. A refused message is noticed because it never
-// arrives.
-func (r *rig) redisPublisher(conn net.Conn) func(key string) error {
-	if conn == nil {
-		return func(string) error { return r.err() }
-	}
-	go io.Copy(io.Discard, conn) // The copy ends when the rig closes the connection.
-
-	r.check(sendCommand(conn, "AUTH", r.apiKey))
-	return func(key string) error { return sendCommand(conn, "PUBLISH", key, payload) }
-}
-
-// streamPublisher returns a function that sends the Redis command XADD. Like an MQTT publisher with
-// QoS 1, all its calls share one connection, and each waits for one acknowledgement.
-func (r *rig) streamPublisher(conn net.Conn) func(key string) error {
-	if conn == nil {
-		return func(string) error { return r.err() }
-	}
-	acks := make(chan struct{}, r.inFlight)
-	go func() { // The loop ends when the rig closes the connection.
-		for lines := bufio.NewScanner(conn); lines.Scan(); {
-			switch line := lines.Text(); {
-			case strings.HasPrefix(line, "-"):
-				r.fail(fmt.Errorf("XADD: %s", line))
-			case strings.HasPrefix(line, "$"): // The message's ID follows.
-				acks <- struct{}{}
-			}
-		}
-	}()
-
-	r.check(sendCommand(conn, "AUTH", r.apiKey))
-	return func(key string) error {
-		if err := sendCommand(conn, "XADD", key, "*", "msg", payload); err != nil {
-			return err
-		}
-		return r.awaitAck("gopush", acks)
 	}
 }
 
@@ -180,16 +124,6 @@ func (r *rig) awaitAck(server string, acks <-chan struct{}) error {
 	case <-time.After(time.Minute):
 		return fmt.Errorf("%s has not acknowledged a message", server)
 	}
-}
-
-// sendCommand sends a Redis command with one write.
-func sendCommand(conn net.Conn, args ...string) error {
-	command := fmt.Appendf(nil, "*%d\r\n", len(args))
-	for _, arg := range args {
-		command = fmt.Appendf(command, "$%d\r\n%s\r\n", len(arg), arg)
-	}
-	_, err := conn.Write(command)
-	return err
 }
 
 // siblingProgram returns the path of a program in the folder of this program.

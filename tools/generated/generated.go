@@ -8,11 +8,8 @@ import (
 	"strings"
 )
 
-// These are the pages with results, relative to the root of the repository.
-const (
-	SummaryPage = "docs/internals/benchmarks.md"
-	ResultsPage = "bench/README.md"
-)
+// Page is the page with the results, relative to the root of the repository.
+const Page = "docs/internals/benchmarks.md"
 
 // End is the mark that ends a generated part.
 const End = "<!-- end -->"

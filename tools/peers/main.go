@@ -1,7 +1,7 @@
 // Command peers measures gopush and other servers under the same loads on one machine, and writes
-// the tables of bench/README.md, and the summary and the plots of docs/internals/benchmarks.md.
+// the results into docs/internals/benchmarks.md.
 //
-//	plan.go ──> run ── gopush-bench --json ──> bench/results/*.json ──> render ──> tables, plots
+//	plan.go ──> run ── gopush-bench --json ──> bench/results/*.json ──> render ──> tables
 //
 // "make bench-peers" runs all steps, and "make bench-render" only the last one. "make
 // bench-release" instead compares gopush with its last release, and saves nothing. The command
@@ -36,8 +36,8 @@ import (
 
 const usage = `usage: peers [flags] run|render|release FILE
 
-  run      measure each load, save it in bench/results, and render (about 50 minutes)
-  render   write the tables and plots of bench/README.md and docs/internals/benchmarks.md from bench/results
+  run      measure each load, save it in bench/results, and render (about 20 minutes)
+  render   write the tables of docs/internals/benchmarks.md from bench/results
   release  compare the main loads of bin/gopush and of the gopush binary FILE, and fail if one has become slower
 
 `

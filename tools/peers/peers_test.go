@@ -19,10 +19,9 @@ import (
 func newRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
-	page := "before\n" + generated.Begin("summary") + "stale\n" + generated.End + "\nafter\n" + generated.Begin("machine") + generated.End + generated.Begin("stores") + generated.End
-	tables := ""
-	for _, s := range sections() {
-		tables += generated.Begin(s.id) + generated.End
+	page := "before\n" + generated.Begin("summary") + "stale\n" + generated.End + "\nafter\n"
+	for _, part := range []string{"headline", "stores", "machine"} {
+		page += generated.Begin(part) + generated.End
 	}
 	script := `#!/bin/sh
 case "$*" in
@@ -39,12 +38,10 @@ case "$*" in
 *keys*) echo '{"runs":[{"pushes_per_second":100,"answered":{"p50_us":500}}]}' ;;
 *idle*mosquitto*) echo '{"runs":[{"bytes_per_connection":100}]}' ;;
 *idle*) echo '{"runs":[{"bytes_per_connection":300}]}' ;;
-*floor*) echo '{"runs":[{"cpu_us_per_delivery":4}],"tally":{"received":20}}' ;;
 *) echo '{"runs":[{"cpu_us_per_delivery":3,"latency":{"p99_us":2000}}],"tally":{"received":20}}' ;;
 esac
 `
-	writeFile(t, filepath.Join(root, generated.SummaryPage), page)
-	writeFile(t, filepath.Join(root, generated.ResultsPage), tables)
+	writeFile(t, filepath.Join(root, generated.Page), page)
 	writeFile(t, filepath.Join(root, "bin", "gopush-bench"), script)
 	writeFile(t, filepath.Join(root, "bin", "gopush"), "#!/bin/sh\necho gopush 1.2.3 go1.26.0 linux/amd64\n")
 	writeFile(t, filepath.Join(root, crowdTool), `#!/bin/sh
@@ -71,17 +68,13 @@ func writeFile(t *testing.T, file, text string) {
 	}
 }
 
-// readPages returns the concatenated text of the pages that render writes.
-func readPages(t *testing.T, root string) (all []byte) {
+func readPage(t *testing.T, root string) string {
 	t.Helper()
-	for _, page := range []string{generated.SummaryPage, generated.ResultsPage} {
-		text, err := os.ReadFile(filepath.Join(root, page))
-		if err != nil {
-			t.Fatal(err)
-		}
-		all = append(all, text...)
+	text, err := os.ReadFile(filepath.Join(root, generated.Page))
+	if err != nil {
+		t.Fatal(err)
 	}
-	return all
+	return string(text)
 }
 
 func TestRunAndRender(t *testing.T) {
@@ -97,49 +90,35 @@ func TestRunAndRender(t *testing.T) {
 	if err := render(root, results); err != nil {
 		t.Fatal(err)
 	}
-	text := readPages(t, root)
+	text := readPage(t, root)
 	for _, want := range []string{
 		"before\n" + generated.Begin("summary") + "\n",
-		"    gopush-bench " + broadcastOneInFlight + "  # broadcast-1\n",
-		"| gopush, TCP | 3.00 | 0.75 |",
-		"| Redis (6 lost, 40 messages received) | 8.00 |",
-		"| NATS (2 of 2 runs failed: gopush-bench: error: nats: start nats-server: it ended) | – |",
-		"| 64 HTTP publishers, stored on disk | gopush, TCP (10 lost, 30 messages read back) | 30.0 |",
-		"| 512 pushes in flight | gopush | 200 | 2.00 | 4.00 |",
-		"| Redis | 100 | 1.00 | 5.00 |",
-		"| gopush | 200 | 0.40 |",
-		"| gopush, TCP | 300 | 286 |",
-		"| gopush | 900 | 400 | 200 | 1.50 |",
-		"| Caddy plugin | 1.00 | 2.00 |",
-		"    bin/crowd --load tls -n 3000  # crowd-tls\n",
-		"|\n\nMeasured with gopush 1.2.3.\n\n    gopush-bench idle",
-		"| gopush, 2 threads | 1.00 | 7.00 | 2.00 |",
-		"| Nchan, 1 thread (2 of 2 runs failed: crowd: a message was lost) | – |",
-		// These are rows of the summary.
-		"| 6.00 | Caddy plugin: 2.00 | 3.00 | Caddy plugin |",
-		"| Median reply time (µs) | 900 | " + insertPlusUnstored.label + ": 600 | 1.50 |",
-		"| Pushes per second | 200 | Redis: 100 | 2.00 | gopush | 1.2.3 |",
-		"| Bytes per connection | 300 | Mosquitto: 100 | 3.00 | Mosquitto |",
-		"| Pushes per second | 105 | Centrifuge library: 100 | 1.05 | about equal |",
-		"| Messages per second | – | – | – | not measured | – |",
-		// These are rows of the comparison of the stores.
-		"| A single stored push | Median reply time (ms) | 0.2 | 8.0 | 0.9 | 1.2.3 |",
-		"| Time until all clients have caught up (s) | – | – | – |",
 		generated.End + "\nafter\n",
+		"- Versions: gopush 1.2.3,",
+		// These are headline figures.
+		"| Workload | Figure | gopush | Redis | NATS | Mosquitto | Nchan | Name |",
+		"| 100 | 300 | `idle` |",
+		"|  | CPU time for each (µs) | 3.0 | 8.0 (6 lost, 40 messages received) | – (2 of 2 runs failed: gopush-bench: error: nats: start nats-server: it ended) |",
+		"| 30.0 (10 lost, 30 messages read back) | – | – | – | – |  |",
+		// These are rows of the summary.
+		"| 6.00 | Caddy plugin: 2.00 | **the rival** | `streams-read` |",
+		"| Median reply time (ms) | 0.90 | " + insertPlusUnstored.label + ": 0.60 | **the rival** |",
+		"| Pushes a second | 200 | Redis: 100 | gopush |",
+		"| Pushes a second | 105 | Centrifuge library: 100 | about equal |",
+		"| p99 latency (ms) | 7.00 | Nchan: 7.00 | about equal | `crowd-tls` |",
+		"| Messages a second | – | – | not measured |",
+		// These are rows of the comparison of the stores.
+		"| A single push | Median reply time (ms) | 0.20 | 8.00 | 0.90 |",
+		"| Time until all have caught up (s) | – | – | – |",
 	} {
-		if !strings.Contains(string(text), want) {
+		if !strings.Contains(text, want) {
 			t.Errorf("the page lacks %q:\n%s", want, text)
 		}
 	}
-	if strings.Contains(string(text), "stale") {
+	if strings.Contains(text, "stale") {
 		t.Errorf("the page still has the old text between the marks:\n%s", text)
 	}
-	for _, s := range sections() {
-		if plot, err := os.ReadFile(filepath.Join(root, "docs", "internals", "plots", s.id+".svg")); bytes.Contains(plot, []byte("</svg>")) != (s.plot != "") {
-			t.Errorf("plot of %s: %.80q, %v", s.id, plot, err)
-		}
-	}
-	if want := "broadcast-1, redis, round 2: CPU time per delivery (µs) = 8.00"; !strings.Contains(progress.String(), want) {
+	if want := "idle, mosquitto, round 2: Memory (bytes) = 100"; !strings.Contains(progress.String(), want) {
 		t.Errorf("progress lacks %q:\n%s", want, progress.String())
 	}
 }
@@ -150,26 +129,9 @@ func TestSummaryDoesNotCreditGopushWhenItLosesMessages(t *testing.T) {
 		{Subject: gopush.id, Runs: []figures{{pushRate.name: 900, "tally.lost": 1}}},
 		{Subject: centrifugeLibrary.id, Runs: []figures{{pushRate.name: 100}}},
 	}}
-	cells := summaryRow{metric: pushRate, subject: gopush, competitors: []subject{centrifugeLibrary}}.cells(o)
+	cells := row{metric: pushRate, subjects: []subject{gopush, centrifugeLibrary}}.compare(o)
 	if got := cells[len(cells)-1]; got != "gopush failed" {
 		t.Errorf("the summary says %q, want %q", got, "gopush failed")
-	}
-}
-
-func TestSummaryNamesOnlySubjectsThatAreMeasured(t *testing.T) {
-	t.Parallel()
-	measured := map[[2]string]bool{}
-	for _, w := range workloads() {
-		for _, s := range w.subjects {
-			measured[[2]string{w.id, s.id}] = true
-		}
-	}
-	for _, row := range summaryRows() {
-		for _, s := range append(row.competitors, row.subject) {
-			if !measured[[2]string{row.workload, s.id}] {
-				t.Errorf("the row %q needs %q in the workload %q, which the plan lacks", row.title, s.id, row.workload)
-			}
-		}
 	}
 }
 
@@ -184,13 +146,13 @@ func TestRunFailsWithoutMatchingWorkload(t *testing.T) {
 func TestMachineListNamesOnlyTheDifferences(t *testing.T) {
 	t.Parallel()
 	measured := func(date string) *workloadResult {
-		return &workloadResult{Machine: machine{Date: date, CPU: "Z80"}, Series: []series{{Subject: baseline.id}}}
+		return &workloadResult{Machine: machine{Date: date, CPU: "Z80"}, Series: []series{{Subject: gopush.id}}}
 	}
 	outcomes, err := loadAll(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	outcomes["connect"], outcomes["resume"] = measured("monday"), measured("monday")
+	outcomes["connect"], outcomes["deltas"] = measured("monday"), measured("monday")
 	common := outcomes["connect"].Machine.String()
 	if got := describeMachines(outcomes); got != common {
 		t.Errorf("after one run, machines = %q, want %q", got, common)
@@ -210,7 +172,7 @@ func TestRenderTwiceChangesNothing(t *testing.T) {
 		if err := render(root, filepath.Join(root, "none")); err != nil {
 			t.Fatal(err)
 		}
-		texts[i] = string(readPages(t, root))
+		texts[i] = readPage(t, root)
 	}
 	if texts[0] != texts[1] {
 		t.Errorf("rendered first %q, then %q", texts[0], texts[1])

@@ -2,181 +2,164 @@ package main
 
 import "slices"
 
-// section is a table of the page. It has a row for each subject of each workload.
-type section struct {
-	id        string   // names its place on the page and the file of its plot
-	plot      string   // is the title of its plot, or "" if it has none
-	column    string   // is the title of the column with the subjects, if that is not "Server"
-	metrics   []metric // are the columns; the plot shows the first
-	base      subject  // if set, adds a column with the first metric divided by that of this subject
-	workloads []workload
+// A row is a figure of the manual. It compares some subjects under one load.
+type row struct {
+	title    string
+	load     load
+	metric   metric
+	subjects []subject // the first is gopush
 }
 
-// metric is a figure that gopush-bench reports.
+// A load is a command that measures a subject. It is sized so that a run lasts a few seconds.
+type load struct {
+	id   string // is also the name of its file in bench/results
+	args string // are the arguments of gopush-bench or a call of crowdTool, without the subject
+}
+
+// A metric is a figure that gopush-bench reports.
 type metric struct {
 	name           string  // is its name in the JSON of gopush-bench
-	divisor        float64 // is the divisor that converts it to the unit of the title
+	divisor        float64 // converts it to the unit of the title
 	title          string  // includes the unit
 	digits         int     // is the number of decimal places
-	higherIsBetter bool    // means that a higher value is better
-}
-
-// workload is a load that is applied to each of its subjects.
-type workload struct {
-	id       string // is also the name of its file in bench/results
-	title    string
-	args     string // are the arguments of gopush-bench or a call of crowdTool, without the subject
-	subjects []subject
+	higherIsBetter bool
 }
 
 // cost returns a metric of which a lower value is better.
 func cost(name, title string, digits int) metric { return metric{name, 1, title, digits, false} }
 
 // perSecond returns a rate.
-func perSecond(name, what string) metric { return metric{name, 1, what + " per second", 0, true} }
+func perSecond(name, what string) metric { return metric{name, 1, what + " a second", 0, true} }
 
 // millis returns a metric that is reported in microseconds and shown in milliseconds.
 func millis(name, title string, digits int) metric {
 	return metric{name, 1000, title + " (ms)", digits, false}
 }
 
-// The metrics that several tables share.
+// Several rows share these metrics.
 var (
-	cpuPerDelivery     = cost("cpu_us_per_delivery", "CPU time per delivery (µs)", 2)
-	cpuPerMessage      = cost("cpu_us_per_delivery", "CPU time per message (µs)", 1)
-	cpuPerPush         = cost("cpu_us_per_push", "CPU time per push (µs)", 2)
-	cpuPerConnection   = cost("cpu_us_per_connection", "CPU time per connection (µs)", 1)
-	bytesPerConnection = cost("bytes_per_connection", "Bytes per connection", 0)
-	resumeSeconds      = cost("seconds", "Time until all clients have caught up (s)", 2)
-	crowdSeconds       = cost("seconds", "Time to serve the crowd (s)", 2)
+	cpuPerDelivery     = cost("cpu_us_per_delivery", "CPU time for each (µs)", 1)
+	cpuPerPush         = cost("cpu_us_per_push", "CPU time for each (µs)", 1)
+	cpuPerConnection   = cost("cpu_us_per_connection", "CPU time for each (µs)", 1)
+	bytesPerConnection = cost("bytes_per_connection", "Memory (bytes)", 0)
+	resumeSeconds      = cost("seconds", "Time until all have caught up (s)", 2)
 	deliveryRate       = perSecond("deliveries_per_second", "Deliveries")
 	messageRate        = perSecond("messages_per_second", "Messages")
 	pushRate           = perSecond("pushes_per_second", "Pushes")
-	medianLatency      = millis("latency.p50_us", "Median latency", 2)
 	p99Latency         = millis("latency.p99_us", "p99 latency", 2)
 	medianReply        = millis("answered.p50_us", "Median reply time", 2)
-	singleReply        = cost("answered.p50_us", "Median reply time (µs)", 0)
-	redisBytesPerKey   = cost("redis_bytes_per_key", "Redis memory per key (bytes)", 0)
-	p99Reply           = millis("answered.p99_us", "p99 reply time", 2)
 )
 
-func broadcastMetrics() []metric {
-	return []metric{cpuPerDelivery, deliveryRate, millis("latency.p99_us", "p99 latency", 0)}
-}
-
-func unicastMetrics() []metric {
-	return []metric{cpuPerMessage, messageRate, medianLatency, p99Latency}
-}
-
-func connectMetrics() []metric {
-	return []metric{cpuPerConnection, perSecond("connections_per_second", "Connections"), millis("latency.p99_us", "p99 time to subscribe", 0)}
-}
-
-// sections returns everything that is measured. The loads are sized so that a run lasts a few
-// seconds.
-func sections() []section {
-	return slices.Concat(keySections(), []section{broadcastSection(), centrifugeSection(), unicastSection(), crowdSection(), idleSection(), connectSection(), connectSDKSection(), resumeSection()}, protocolSections(), redisSections(), clusterSections(), storeSections())
-}
-
-// workloads returns the workloads of all sections.
-func workloads() (all []workload) {
-	for _, s := range sections() {
-		all = append(all, s.workloads...)
-	}
-	return all
-}
-
-// The two broadcasts that several tables share.
-const (
-	broadcastOneInFlight   = "broadcast -n 10000 -m 32"
-	broadcastEightInFlight = "broadcast -n 10000 -m 48 --window 8 --pipelined"
+// Several tables share these loads.
+var (
+	idle            = load{"idle", "idle --steps 2000,18000"}
+	singleBroadcast = load{"broadcast-1", "broadcast -n 10000 -m 32"}
+	pipelined       = load{"unicast-pipelined", "unicast -n 2000 -m 100000 -p 1 --pipelined"}
 )
-
-func broadcastSection() section {
-	return section{
-		id: "broadcast", plot: "Broadcast to 10,000 subscribers (lower is better)", metrics: broadcastMetrics(), base: baseline,
-		workloads: []workload{
-			{"broadcast-1", "1 message in flight", broadcastOneInFlight, append([]subject{baseline, gopushTCP, gopushWS, gopushSSE, gopushTLS, gopushEpoll}, brokers()...)},
-			{"broadcast-8", "8 messages in flight", broadcastEightInFlight, append([]subject{baseline, gopushTCP, gopushWS}, brokers()...)},
-		},
-	}
-}
-
-func centrifugeSection() section {
-	both := []subject{gopushSDK, centrifugeLibrary}
-	return section{
-		id: "centrifuge", metrics: broadcastMetrics(), base: centrifugeLibrary,
-		workloads: []workload{
-			{"centrifuge-1", "1 message in flight", broadcastOneInFlight, both},
-			{"centrifuge-8", "8 messages in flight", broadcastEightInFlight, both},
-		},
-	}
-}
-
-func unicastSection() section {
-	return section{
-		id: "unicast", plot: "Messages to 2,000 keys with one subscriber each (lower is better)", metrics: unicastMetrics(),
-		workloads: []workload{
-			{"unicast-http", "4 HTTP publishers", "unicast -n 2000 -m 40000", []subject{gopushTCP, gopushWS, nchan}},
-			{"unicast-rate", "4 HTTP publishers, 5,000 messages per second", "unicast -n 2000 -m 25000 --rate 5000", []subject{gopushTCP, gopushWS, nchan}},
-			{"unicast-pipelined", "1 pipelined publisher", "unicast -n 2000 -m 100000 -p 1 --pipelined", append([]subject{gopushTCP, gopushWS, gopushPubSub.withLabel("gopush, Redis protocol")}, brokers()...)},
-			{"unicast-stored", "64 HTTP publishers, stored on disk", "unicast -n 2000 -m 40000 -p 64 --expire 3600", []subject{gopushTCP}},
-		},
-	}
-}
 
 // crowdTool is the program of tools/crowd, which prints its results as gopush-bench does.
 const crowdTool = "bin/crowd"
 
-func crowdSection() section {
-	subjects := append([]subject{gopushOneThread, gopushTwoThreads}, nchanByThreads()...)
-	return section{
-		id: "crowd", metrics: []metric{medianLatency, p99Latency, crowdSeconds},
-		workloads: []workload{
-			{"crowd-broadcast", "10 broadcasts to 10,000 clients", crowdTool + " --load broadcast -n 10000", subjects},
-			{"crowd-connect", "10,000 clients connect", crowdTool + " --load connect -n 10000", subjects},
-			{"crowd-tls", "3,000 clients connect with TLS", crowdTool + " --load tls -n 3000", subjects},
-		},
-	}
+// headlineRows returns the main figures of the Comet server, for gopush and each broker.
+func headlineRows() []row {
+	all := []subject{gopushTCP, redis, nats, mosquitto, nchan}
+	bursts := load{"broadcast-8", "broadcast -n 10000 -m 48 --window 8 --pipelined"}
+	stored := load{"unicast-stored", "unicast -n 2000 -m 40000 -p 64 --expire 3600 --store disk"}
+	return slices.Concat(
+		rowsOf("An idle connection", idle, all, bytesPerConnection),
+		rowsOf("Broadcasts to 10,000, one at a time", singleBroadcast, all, deliveryRate, cpuPerDelivery),
+		rowsOf("Broadcasts in bursts of eight", bursts, all, deliveryRate, cpuPerDelivery),
+		rowsOf("Private messages, unstored", pipelined, all, messageRate, cpuPerDelivery),
+		rowsOf("Private messages, synced to disk", stored, []subject{gopushTCP, redisStreams}, messageRate, cpuPerDelivery),
+	)
 }
 
-// idleID names the only workload that measures memory and no time.
-const idleID = "idle"
+// summaryRows returns the further figures, of which the manual shows gopush and its best rival.
+func summaryRows() []row {
+	const singlePush = "keys -k 1000000 -p 1 --pause 2ms --duration 2s --store postgres"
+	var (
+		brokers   = []subject{redis, nats, mosquitto, nchan}
+		sdk       = []subject{gopushSDK, centrifugeLibrary}
+		library   = []subject{gopush, centrifugeLibrary}
+		webSocket = []subject{gopushWS, nchan}
+		crowd     = []subject{gopush.withThreads(2), nchan.withThreads(1), nchan.withThreads(2)}
+		xadd      = []subject{gopushStreams, redisStreams}
+		durable   = []subject{gopush, peer("reference", "`@durable-streams/server`"), peer("caddy", "Caddy plugin")}
+	)
+	return slices.Concat(
+		rowsOf("Single broadcasts without io_uring", singleBroadcast, append([]subject{gopushEpoll}, brokers...), cpuPerDelivery),
+		rowsOf("Connect and subscribe", load{"connect", "connect -n 10000"}, append([]subject{gopushTCP}, brokers...), cpuPerConnection),
+		rowsOf("Private messages from HTTP to WebSocket", load{"unicast-http", "unicast -n 2000 -m 40000"}, webSocket, messageRate, p99Latency),
+		rowsOf("The same at 5,000 a second", load{"unicast-rate", "unicast -n 2000 -m 25000 --rate 5000"}, webSocket, p99Latency),
+		rowsOf("Private messages during broadcasts", load{"crowd-broadcast", crowdTool + " --load broadcast -n 10000"}, crowd, p99Latency),
+		rowsOf("The same while 10,000 clients connect", load{"crowd-connect", crowdTool + " --load connect -n 10000"}, crowd, p99Latency),
+		rowsOf("The same during 3,000 TLS handshakes", load{"crowd-tls", crowdTool + " --load tls -n 3000"}, crowd, p99Latency),
 
-func idleSection() section {
-	subjects := append([]subject{gopushTCP, gopushWS, gopushTLS, gopushWSS, gopushSDK.withLabel("gopush, Centrifuge protocol")}, brokers()...)
-	subjects = append(subjects, centrifugeLibrary,
-		gopushStreams.withLabel("gopush, blocked XREAD").withFlags("--store memory"), redisStreams.withLabel("Redis, blocked XREAD").withFlags("--store memory"))
-	million := metric{bytesPerConnection.name, (1 << 20) / 1e6, "Extrapolated to a million connections (MiB)", 0, false}
-	return section{
-		id: "idle", plot: "Memory of an idle connection (lower is better)", metrics: []metric{bytesPerConnection, million},
-		workloads: []workload{{idleID, "2,000 to 18,000 connections", "idle --steps 2000,18000", subjects}},
-	}
+		rowsOf("An idle Centrifuge client", idle, sdk, bytesPerConnection),
+		rowsOf("Single broadcasts to Centrifuge clients", singleBroadcast, sdk, cpuPerDelivery),
+		rowsOf("Deltas of a 4 kB document", load{"deltas", "deltas -n 1000 -m 60"}, library,
+			cpuPerDelivery, cost("bytes_per_message", "Bytes for each delivery", 0)),
+		rowsOf("4,000 Centrifuge clients resume from Redis",
+			load{"keys-resume", "resume -n 4000 --backlog 1 --protocol centrifuge --store redis --delay 1ms"}, library, resumeSeconds),
+		rowsOf("Pushes to a million keys in Redis", load{"keys-million", "keys -k 1000000"}, library, pushRate),
+		rowsOf("A single push to PostgreSQL", load{"keys-single-postgres", singlePush}, []subject{gopush, insertPlusUnstored}, medianReply),
+
+		rowsOf("Pipelined `PUBLISH`", pipelined, append([]subject{gopushPubSub}, brokers...), messageRate),
+		rowsOf("`XADD` on disk, one at a time", load{"redis-disk-1", "store --store disk -p 1 -m 20000"}, xadd, pushRate),
+		// With more messages, redis-server would rewrite its log during a run.
+		rowsOf("`XADD` on disk, 512 in flight", load{"redis-disk-512", "store --store disk -p 8 --batch 64 -m 250000"}, xadd, pushRate, cpuPerPush),
+		rowsOf("`XADD` in memory, 512 in flight", load{"redis-memory-512", "store --store memory -p 8 --batch 64 -m 400000"}, xadd, pushRate),
+
+		rowsOf("500 Durable Streams with live readers", load{"streams-appends", "streams appends -n 500 --duration 2s"}, durable,
+			perSecond("figures.appends_per_s", "Appends")),
+		// The stream is short, because the other servers need minutes to write a longer one.
+		rowsOf("Reading a stream of 3,000 chunks", load{"streams-read", "streams read --chunks 300"}, durable,
+			cost("figures.long_ms", "Time (ms)", 2)),
+	)
 }
 
-func connectSection() section {
-	return section{
-		id: "connect", base: baseline,
-		metrics:   connectMetrics(),
-		workloads: []workload{{"connect", "10,000 connections", "connect -n 10000", append([]subject{baseline, gopushTCP, gopushWS, gopushTLS}, brokers()...)}},
+// storeRows returns the figures that compare gopush's stores. Each store syncs a message to disk
+// before the push is acknowledged.
+func storeRows() []row {
+	store := func(label, flags string) subject {
+		return subject{id: label, label: label, flags: gopush.flags + " --store " + flags}
 	}
+	stores := []subject{store("Embedded", "disk"), store("Redis", "redis-disk --delay 1ms"), store("PostgreSQL", "postgres --delay 1ms")}
+	return slices.Concat(
+		rowsOf("512 concurrent pushes to a million keys", load{"stores-rate", "keys -k 1000000 -p 512"}, stores, pushRate),
+		rowsOf("A single push", load{"stores-single", "keys -k 1000000 -p 1 --pause 2ms --duration 1s"}, stores, medianReply),
+		rowsOf("4,000 clients resume, with 10 messages each", load{"stores-resume", "resume -n 4000 --backlog 10"}, stores, resumeSeconds),
+	)
 }
 
-func connectSDKSection() section {
-	both := []subject{gopush, centrifugeLibrary}
-	return section{
-		id: "connect-sdk", base: centrifugeLibrary, metrics: connectMetrics(),
-		workloads: []workload{
-			{"connect-sdk", "Without TLS", "connect -n 5000 --protocol presence", both},
-			{"connect-sdk-tls", "With TLS", "connect -n 5000 --protocol presence-tls", both},
-		},
+// rowsOf returns a row for each metric. Only the first one has the title.
+func rowsOf(title string, l load, subjects []subject, metrics ...metric) (rows []row) {
+	for _, m := range metrics {
+		rows = append(rows, row{title, l, m, subjects})
+		title = ""
 	}
+	return rows
 }
 
-func resumeSection() section {
-	return section{
-		id:        "resume",
-		metrics:   []metric{resumeSeconds, cost("cpu_us_per_device", "CPU time per client (µs)", 0)},
-		workloads: []workload{{"resume", "15,000 clients", "resume -n 15000 --backlog 10", []subject{gopushTCP, gopushWS}}},
+// A workload is a load with all the subjects that some row needs.
+type workload struct {
+	load
+	subjects []subject
+	progress metric // is printed after each run
+}
+
+// workloads returns everything that is measured.
+func workloads() (all []workload) {
+	for _, r := range slices.Concat(headlineRows(), summaryRows(), storeRows()) {
+		i := slices.IndexFunc(all, func(w workload) bool { return w.load == r.load })
+		if i < 0 {
+			i, all = len(all), append(all, workload{load: r.load, progress: r.metric})
+		}
+		for _, s := range r.subjects {
+			if !slices.ContainsFunc(all[i].subjects, func(other subject) bool { return other.id == s.id }) {
+				all[i].subjects = append(all[i].subjects, s)
+			}
+		}
 	}
+	return all
 }

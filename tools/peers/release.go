@@ -27,11 +27,11 @@ type releaseLoad struct {
 func releaseLoads() []releaseLoad {
 	return []releaseLoad{
 		{"broadcast", "broadcast -n 4000 -m 60", cpuPerDelivery},
-		{"unicast-http", "unicast -n 2000 -m 30000", cpuPerMessage},
-		{"unicast-ws", "unicast -n 2000 -m 30000 --protocol ws", cpuPerMessage},
-		{"unicast-ws-rate", "unicast -n 2000 -m 15000 --rate 5000 --protocol ws", cpuPerMessage},
-		{"unicast-pipelined", "unicast -n 2000 -m 100000 -p 1 --pipelined", cpuPerMessage},
-		{"unicast-stored", "unicast -n 2000 -m 30000 -p 64 --expire 3600", cpuPerMessage},
+		{"unicast-http", "unicast -n 2000 -m 30000", cpuPerDelivery},
+		{"unicast-ws", "unicast -n 2000 -m 30000 --protocol ws", cpuPerDelivery},
+		{"unicast-ws-rate", "unicast -n 2000 -m 15000 --rate 5000 --protocol ws", cpuPerDelivery},
+		{"unicast-pipelined", "unicast -n 2000 -m 100000 -p 1 --pipelined", cpuPerDelivery},
+		{"unicast-stored", "unicast -n 2000 -m 30000 -p 64 --expire 3600", cpuPerDelivery},
 		{"xadd-memory", "store --protocol streams --store memory -p 8 --batch 64 -m 400000", cpuPerPush},
 		{"keys-redis", "keys -k 1000000 --duration 2s", cpuPerPush},
 		{"connect", "connect -n 10000", cpuPerConnection},
@@ -53,7 +53,7 @@ func (r *runner) compareWithRelease(ctx context.Context, release string, isChose
 		if !isChosen(l.id) {
 			continue
 		}
-		both := workload{id: l.id, args: l.args, subjects: []subject{gopush, old}}
+		both := workload{load: load{l.id, l.args}, subjects: []subject{gopush, old}}
 		o, err := r.measure(ctx, both, len(both.subjects), func(what string, f figures, err error) {
 			fmt.Fprintf(r.out, "%s: %s\n", what, l.cpu.formatRun(f, err))
 		})

@@ -33,7 +33,7 @@ esac
 func TestCompareWithRelease(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ load, row, fault string }{
-		{"broadcast", `11.00 +10.00 +1.10 +ok`, ""},
+		{"broadcast", `11.0 +10.0 +1.10 +ok`, ""},
 		{"connect", `12.0 +10.0 +1.20 +FAILED`, "connect: 1.20 times the CPU time of the release"},
 		{"keys-redis", `0.50 +FAILED`, "keys-redis: gopush (2 lost"},
 		{"unicast-pipelined", `– +10.0 +– +FAILED`, "2 of 2 runs failed: it ended"},

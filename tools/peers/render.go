@@ -9,36 +9,26 @@ import (
 	"gopush/tools/generated"
 )
 
-// render writes the summary and the plots into the manual, and the table of each load into
-// generated.ResultsPage.
-func render(root, results string) error {
-	outcomes, err := loadAll(results)
+// render writes the results in the folder dir into the manual.
+func render(root, dir string) error {
+	all, err := loadAll(dir)
 	if err != nil {
 		return err
 	}
-	tables := map[string]string{}
-	for _, s := range sections() {
-		tables[s.id] = s.table(outcomes) + "\n" + s.caption(outcomes) + s.commands(outcomes)
-		if s.plot == "" {
-			continue
-		}
-		if err := s.draw(filepath.Join(root, "docs", "internals", "plots"), outcomes); err != nil {
-			return err
-		}
-	}
-	if err := generated.Update(filepath.Join(root, generated.ResultsPage), tables); err != nil {
-		return err
-	}
-	parts := map[string]string{"summary": summary(outcomes), "stores": storeSummary(outcomes), "machine": describeMachines(outcomes)}
-	return generated.Update(filepath.Join(root, generated.SummaryPage), parts)
+	return generated.Update(filepath.Join(root, generated.Page), map[string]string{
+		"headline": all.tableOfAll(headlineRows()),
+		"summary":  all.tableOfBest(summaryRows()),
+		"stores":   all.tableOfAll(storeRows()),
+		"machine":  describeMachines(all),
+	})
 }
 
 // loadAll reads the outcomes of all workloads. A workload that was not measured has an empty one.
-func loadAll(results string) (map[string]*workloadResult, error) {
-	outcomes := map[string]*workloadResult{}
+func loadAll(dir string) (results, error) {
+	outcomes := results{}
 	for _, w := range workloads() {
 		outcomes[w.id] = &workloadResult{}
-		if err := load(results, w.id, outcomes[w.id]); err != nil {
+		if err := read(dir, w.id, outcomes[w.id]); err != nil {
 			return nil, err
 		}
 	}
@@ -47,7 +37,7 @@ func loadAll(results string) (map[string]*workloadResult, error) {
 
 // describeMachines describes the date, machine and versions with which most workloads were
 // measured. For the other workloads it lists only the differences.
-func describeMachines(outcomes map[string]*workloadResult) string {
+func describeMachines(outcomes results) string {
 	type group struct{ facts, ids []string }
 	var groups []group
 	for _, w := range workloads() {

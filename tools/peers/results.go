@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 )
 
 // figures holds the numbers of one run, keyed by their names in the JSON of gopush-bench. Names
@@ -61,16 +60,6 @@ type workloadResult struct {
 	Series  []series `json:"series"`
 }
 
-// gopushVersion returns the measured version of gopush, or a dash if the workload was not measured.
-func (o *workloadResult) gopushVersion() string {
-	for _, program := range o.Machine.Versions {
-		if version, ok := strings.CutPrefix(program, "gopush "); ok {
-			return version
-		}
-	}
-	return "–"
-}
-
 // seriesOf returns the series of a subject, or an empty series if the subject was not measured.
 func (o *workloadResult) seriesOf(subject string) *series {
 	for i := range o.Series {
@@ -105,8 +94,8 @@ func save(dir, name string, v any) error {
 	return os.WriteFile(filepath.Join(dir, name+".json"), append(text, '\n'), 0o644)
 }
 
-// load reads a file written by save. If the file does not exist, v is unchanged.
-func load(dir, name string, v any) error {
+// read reads a file written by save. If the file does not exist, v is unchanged.
+func read(dir, name string, v any) error {
 	text, err := os.ReadFile(filepath.Join(dir, name+".json"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

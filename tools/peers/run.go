@@ -41,29 +41,27 @@ type runner struct {
 func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
 	began, host, measured := time.Now(), describeMachine(r.root), false
 	var faults []error
-	for _, s := range sections() {
-		for _, w := range s.workloads {
-			if !chosen.MatchString(w.id) {
-				continue
-			}
-			concurrency := 1
-			if w.id == idleID {
-				concurrency = idleConcurrency
-			}
-			o, err := r.measure(ctx, w, concurrency, func(what string, f figures, err error) {
-				fmt.Fprintf(r.out, "%8s  %s: %s\n", time.Since(began).Round(time.Second), what, s.metrics[0].formatRun(f, err))
-			})
-			if err != nil {
-				return fmt.Errorf("%s: %w", w.id, err)
-			}
-			o.Machine, measured = host, true
-			if err := save(r.results, w.id, o); err != nil {
-				return err
-			}
-			for _, s := range o.Series {
-				if text := s.describeFailures(); text != "" {
-					faults = append(faults, fmt.Errorf("%s, %s%s", w.id, s.Subject, text))
-				}
+	for _, w := range workloads() {
+		if !chosen.MatchString(w.id) {
+			continue
+		}
+		concurrency := 1
+		if w.load == idle {
+			concurrency = idleConcurrency
+		}
+		o, err := r.measure(ctx, w, concurrency, func(what string, f figures, err error) {
+			fmt.Fprintf(r.out, "%8s  %s: %s\n", time.Since(began).Round(time.Second), what, w.progress.formatRun(f, err))
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", w.id, err)
+		}
+		o.Machine, measured = host, true
+		if err := save(r.results, w.id, o); err != nil {
+			return err
+		}
+		for _, s := range o.Series {
+			if text := s.describeFailures(); text != "" {
+				faults = append(faults, fmt.Errorf("%s, %s%s", w.id, s.Subject, text))
 			}
 		}
 	}

@@ -4,70 +4,107 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"gopush/tools/generated"
 )
 
-// table returns the results of s in Markdown. A section with one workload has no column for it.
-func (s *section) table(outcomes map[string]*workloadResult) string {
-	first := 0
-	if len(s.workloads) == 1 {
-		first = 1
+// equalityTolerance is the relative difference up to which the summary calls two servers equal.
+const equalityTolerance = 0.1
+
+// results holds the result of each load, by its ID.
+type results map[string]*workloadResult
+
+// tableOfAll returns a table with a column for each subject of the first row. The subjects of the
+// other rows are matched by their labels.
+func (all results) tableOfAll(rows []row) string {
+	columns := rows[0].subjects
+	titles := []string{"Workload", "Figure"}
+	for _, s := range columns {
+		titles = append(titles, s.label)
 	}
-	titles := []string{"Workload", cmp.Or(s.column, "Server")}
-	for i, m := range s.metrics {
-		titles = append(titles, m.title)
-		if i == 0 && s.base.id != "" {
-			titles = append(titles, "Ratio")
+
+	table := [][]string{append(titles, "Name")}
+	for _, r := range rows {
+		cells := []string{r.title, r.metric.title}
+		for _, column := range columns {
+			cell := "–"
+			if i := slices.IndexFunc(r.subjects, func(s subject) bool { return s.label == column.label }); i >= 0 {
+				cell = r.cell(all[r.load.id], r.subjects[i])
+			}
+			cells = append(cells, cell)
 		}
+		table = append(table, append(cells, r.name()))
 	}
-	rows := [][]string{titles[first:]}
-	for _, w := range s.workloads {
-		o, title := outcomes[w.id], w.title
-		for _, sub := range w.subjects {
-			rows = append(rows, append([]string{title}, s.cells(o, sub)...)[first:])
-			title = ""
-		}
-	}
-	return generated.Table(rows)
+	return generated.Table(table)
 }
 
-// caption returns a paragraph with the measured versions of gopush, or "" if nothing was measured.
-func (s *section) caption(outcomes map[string]*workloadResult) string {
-	var versions []string
-	for _, w := range s.workloads {
-		o := outcomes[w.id]
-		if len(o.Series) > 0 && !slices.Contains(versions, o.gopushVersion()) {
-			versions = append(versions, o.gopushVersion())
-		}
+// tableOfBest returns a table that compares gopush with the best rival of each row.
+func (all results) tableOfBest(rows []row) string {
+	table := [][]string{{"Workload", "Figure", "gopush", "Best measured rival", "Better", "Name"}}
+	for _, r := range rows {
+		table = append(table, slices.Concat([]string{r.title, r.metric.title}, r.compare(all[r.load.id]), []string{r.name()}))
 	}
-	if len(versions) == 0 {
+	return generated.Table(table)
+}
+
+// name returns the cell with the name that selects the row's load, unless the row above has it.
+func (r row) name() string {
+	if r.title == "" {
 		return ""
 	}
-	return "Measured with gopush " + strings.Join(versions, " and ") + ".\n\n"
+	return "`" + r.load.id + "`"
 }
 
-// commands returns a code block with the command and the name of each workload of s.
-func (s *section) commands(outcomes map[string]*workloadResult) string {
-	var b strings.Builder
-	for _, w := range s.workloads {
-		fmt.Fprintf(&b, "    %s  # %s\n", commandLine(cmp.Or(outcomes[w.id].Args, w.args)), w.id)
+// compare returns the cells for gopush, for its best rival, and for the better of the two.
+func (r row) compare(o *workloadResult) []string {
+	ours := r.subjects[0]
+	rivals := slices.DeleteFunc(slices.Clone(r.subjects[1:]), func(s subject) bool { return len(r.valuesOf(o, s)) == 0 })
+	if len(rivals) == 0 || len(r.valuesOf(o, ours)) == 0 {
+		return []string{r.cell(o, ours), "–", "not measured"}
 	}
-	return b.String()
-}
 
-// cells returns the label and the figures of one subject under one workload.
-func (s *section) cells(o *workloadResult, sub subject) []string {
-	of := o.seriesOf(sub.id)
-	cells := []string{sub.label + of.describeFailures()}
-	for i, m := range s.metrics {
-		cells = append(cells, formatRange(m.valuesOf(of), m.digits))
-		if i == 0 && s.base.id != "" {
-			cells = append(cells, formatRange(o.ratios(sub.id, s.base.id, m.name), 2))
+	median := func(s subject) float64 { return generated.Median(r.valuesOf(o, s)) }
+	best := rivals[0]
+	for _, s := range rivals {
+		if r.metric.isBetter(median(s), median(best)) {
+			best = s
 		}
 	}
-	return cells
+
+	ratio, better := median(ours)/median(best), "**the rival**"
+	switch {
+	case o.seriesOf(ours.id).describeFailures() != "":
+		better = "gopush failed"
+	case max(ratio, 1/ratio) < 1+equalityTolerance:
+		better = "about equal"
+	case r.metric.isBetter(ratio, 1):
+		better = "gopush"
+	}
+	return []string{r.cell(o, ours), best.label + ": " + r.cell(o, best), better}
+}
+
+// cell returns the median of a subject, followed by its failures.
+func (r row) cell(o *workloadResult, s subject) string {
+	text := "–"
+	if values := r.valuesOf(o, s); len(values) > 0 {
+		text = generated.Number(generated.Median(values), r.metric.digits)
+	}
+	return text + o.seriesOf(s.id).describeFailures()
+}
+
+// valuesOf returns the figures of all runs of s that the row compares.
+func (r row) valuesOf(o *workloadResult, s subject) []float64 {
+	m := r.metric
+	m.name = cmp.Or(s.figure, m.name)
+	return m.valuesOf(o.seriesOf(s.id))
+}
+
+// isBetter reports whether a is a better value than b.
+func (m metric) isBetter(a, b float64) bool {
+	if m.higherIsBetter {
+		return a > b
+	}
+	return a < b
 }
 
 // describeFailures describes the failed runs and the missing messages of s, or returns "" if there

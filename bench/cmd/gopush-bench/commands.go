@@ -23,15 +23,9 @@ type commands struct {
 	Store     storeCmd     `cmd:"" help:"Store messages that have no subscribers, in memory or on disk."`
 	Keys      keysCmd      `cmd:"" help:"Push to many keys in any store, with a simulated network delay."`
 	Resume    resumeCmd    `cmd:"" help:"Reconnect many clients concurrently, each with missed messages."`
-	Copy      copyCmd      `cmd:"" help:"Fill the embedded store, and measure gopush copy-store to PostgreSQL."`
-	Outbox    outboxCmd    `cmd:"" help:"Push from SQL, and compare the commits with plain INSERTs."`
-	Failover  failoverCmd  `cmd:"" help:"Measure how long a cluster is interrupted when a node stops."`
 	Connect   connectCmd   `cmd:"" help:"Connect and subscribe many clients."`
 	Idle      idleCmd      `cmd:"" help:"Measure the memory per idle subscriber."`
 	Deltas    deltasCmd    `cmd:"" help:"Deliver the versions of a document to many subscribers as patches."`
-	Filters   filtersCmd   `cmd:"" help:"Deliver messages of one key to many subscribers with different tag filters."`
-	Deadlines deadlinesCmd `cmd:"" help:"Push with wake_after, and let all deadlines pass in the same second."`
-	Room      roomCmd      `cmd:"" help:"Wake all members of a small and of a large room with Web Push, and compare the costs."`
 	Streams   streamsCmd   `cmd:"" help:"Append to Durable Streams and read them, live or from the start."`
 	Worker    workerCmd    `cmd:"" hidden:"" help:"Run the subscribers of a measurement in a separate process. The other commands start this command."`
 }
@@ -58,11 +52,8 @@ CPU is the user and system time of the measured server, including the time for h
     gopush-bench resume -n 4000 --store redis --delay 1ms --protocol centrifuge --subject gopush,centrifuge
     gopush-bench broadcast -n 100000 --nodes 10 -m 5 --subject cluster
     gopush-bench unicast --pipelined --subject cluster,cluster-wrong
-    gopush-bench failover --registry static,etcd
     gopush-bench connect --protocol presence,presence-tls --subject gopush,centrifuge
-    gopush-bench copy
     gopush-bench keys --store postgres --delay 1ms --in-flight 512
-    gopush-bench outbox
     gopush-bench connect --server 127.0.0.1:6969 --admin 127.0.0.1:6970 --ops 127.0.0.1:6971 --pid $(pidof gopush)
 `
 
@@ -71,7 +62,7 @@ type commonFlags struct {
 	Subject   []string           `default:"gopush" help:"Servers to measure, one after the other: gopush (one node), cluster (several nodes and a redis-server; pushes go to the node that owns all keys), cluster-wrong (pushes go to a node that does not own the keys), cluster-spread (all nodes own keys, and one node gets the pushes), other (the binary given with --other), floor (a baseline written in C), redis, nats, mosquitto, nchan, centrifuge (a small server built with the Centrifuge library). Run make peers-deps to install the servers other than gopush."`
 	Other     string             `placeholder:"FILE" help:"Another gopush binary, such as an older version, to measure with --subject other."`
 	Nodes     int                `default:"3" help:"Number of nodes in a cluster. The subscribers are spread over all of them."`
-	Protocol  []measure.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,presence,presence-tls,devices,pusher,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. The protocols presence and devices are like centrifuge, but each subscriber has a JWT with its own user, and its key has presence (presence) or it names a device and acknowledges with pongs (devices). The protocol presence-tls is presence over TLS. With pusher, the subscribers use private channels and the publishers sign triggers, for the app 1 with the key bench and the secret not-secret-only-for-benchmarks; with --server, this measures any server of that protocol. With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
+	Protocol  []measure.Protocol `default:"tcp" enum:"tcp,ws,tls,wss,sse,lines,centrifuge,presence,presence-tls,pusher,redis,streams" help:"Protocols to measure, one after the other. With tcp, ws, tls, wss, sse, lines (an HTTP stream) and centrifuge (JSON over WebSocket), the subscribers use that protocol and the publishers use HTTP. The protocol presence is like centrifuge, but each subscriber has a JWT with its own user, and its key has presence. The protocol presence-tls is presence over TLS. With pusher, the subscribers use private channels and the publishers sign triggers, for the app 1 with the key bench and the secret not-secret-only-for-benchmarks; with --server, this measures any server of that protocol. With redis (SUBSCRIBE and PUBLISH) and streams (XREAD BLOCK and XADD), both use Redis commands. A Redis server supports only redis and streams."`
 	Store     measure.Store      `default:"default" enum:"default,memory,disk,redis,redis-disk,postgres" help:"Where gopush or Redis stores a message before it acknowledges the push: memory or disk. With the value redis, gopush or centrifuge stores the messages in a new redis-server without persistence, and with redis-disk in one that syncs every write. With postgres, gopush stores them in a new PostgreSQL server. By default, gopush uses the disk and Redis uses memory."`
 	Delay     time.Duration      `help:"With --store redis, redis-disk or postgres: the delay that a proxy adds to each round trip to the store, such as 1ms."`
 	Runs      int                `default:"3" help:"Number of runs. The table shows medians."`
@@ -146,11 +137,11 @@ func (f *commonFlags) subjects() (names []string) {
 }
 
 // librarySubjects returns the subjects for the Centrifuge library: one for each selected protocol
-// with users, deltas or filters, and one with plain clients if any other protocol is selected.
+// with users or deltas, and one with plain clients if any other protocol is selected.
 func (f *commonFlags) librarySubjects() (names []string) {
 	for _, p := range f.Protocol {
 		name := "centrifuge"
-		if p.HasUsers() || p == measure.Deltas || p == measure.Filters {
+		if p.HasUsers() || p == measure.Deltas {
 			name += " " + string(p)
 		}
 		if !slices.Contains(names, name) {

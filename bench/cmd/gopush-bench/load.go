@@ -50,7 +50,7 @@ func (*broadcastCmd) Help() string {
     gopush-bench broadcast -n 2000 -m 400 --window 8
     gopush-bench broadcast -n 2000 -m 3200 --window 128 --batch 16
     gopush-bench broadcast -n 2000 -m 500 --rate 50
-    gopush-bench broadcast -n 1000 -m 200 --rate 50 --expire 3600 --protocol centrifuge,devices
+    gopush-bench broadcast -n 1000 -m 200 --rate 50 --expire 3600 --protocol centrifuge
 `
 }
 

@@ -51,34 +51,6 @@ func TestKeysCountsThePushesInEachStore(t *testing.T) {
 	}
 }
 
-func TestOutboxReportsEachResult(t *testing.T) {
-	server.NeedPostgres(t)
-	t.Parallel()
-	var report struct {
-		Results map[string]float64
-		Tally   measure.Tally
-	}
-	runBench(t, "outbox -k 10 -p 2 -m 3 --pause 5ms --runs 2 --duration 20ms", &report)
-	for _, name := range []string{"latency_p50_ms", "insert_ratio", "backlog", "drain_seconds"} {
-		if _, ok := report.Results[name]; !ok {
-			t.Errorf("%s is missing in %v", name, report.Results)
-		}
-	}
-	if report.Results["insert_ratio"] <= 0 || report.Tally.Received == 0 {
-		t.Errorf("nothing was measured or counted: %+v", report)
-	}
-}
-
-func TestCopyFindsEveryKeyInPostgres(t *testing.T) {
-	server.NeedPostgres(t)
-	t.Parallel()
-	var report measure.CopyReport
-	runBench(t, "copy --keys 100,300", &report)
-	if len(report.Steps) != 2 || report.Steps[1].Keys != 300 || report.Steps[1].MessagesPerSecond <= 0 {
-		t.Errorf("the report is %+v, want a rate for 100 and for 300 keys", report)
-	}
-}
-
 func TestCentrifugeMessagesAreCountedInRedis(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")

@@ -1,4 +1,4 @@
-"""Measures the package against a real node. See bench/README.md."""
+"""Measures the package against a real node. "tasks.sh bench" runs it."""
 
 import argparse
 import asyncio
