@@ -26,7 +26,7 @@ type Group struct {
 	Name      string
 	Last      int64 // ID of the last delivered message; 0 if none
 	Read      int64 // number of delivered messages, like "entries-read" in Redis; -1 if unknown
-	Lag       int64 // number of unexpired stored messages with an ID above Last; -1 if unknown
+	Lag       int64 // number of stored messages with an ID above Last; -1 if unknown
 	Consumers int
 	Pending   int // number of messages that were delivered but not acknowledged
 }

@@ -45,6 +45,7 @@
 //	LossChecker     may answer before it has noticed a loss     Created is taken as current
 //	ItemAppender    can commit items together with messages     the items are written first
 //	StreamScanner   decodes its messages from a local disk      Range is used
+//	SyncDeferrer    syncs a local disk for each commit          each command of a pipeline waits
 //
 // # Errors
 //

@@ -70,10 +70,23 @@ type Groups interface {
 	// ignored.
 	AutoClaim(ctx context.Context, c message.PendingClaim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error)
 
-	// GroupsOf returns the groups of key, sorted by name.
+	// GroupsOf returns the groups of key, sorted by name. If the key has more than [MaxCounted]
+	// messages, a lag may include expired messages that have not been removed yet.
 	GroupsOf(ctx context.Context, key string) ([]message.Group, error)
 	// Consumers returns the consumers of a group, sorted by name.
 	Consumers(ctx context.Context, key, group string) ([]message.Consumer, error)
+}
+
+// IsFarBehind reports whether the key is long, and g has probably got less than half of its
+// messages. The lag of g is then found sooner by subtracting the messages up to its position from
+// i.Length than by counting the messages after its position.
+//
+// g.Read can only serve as a hint, because messages may have been deleted after the position.
+func (i *Info) IsFarBehind(g *message.Group) bool {
+	if i.Length <= MaxCounted {
+		return false
+	}
+	return g.Last < i.First || g.Read >= 0 && 2*(i.Added-g.Read) > int64(i.Length)
 }
 
 // PendingLimit returns the number of pending entries above which a group drops those of expired and

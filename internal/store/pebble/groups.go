@@ -1,10 +1,11 @@
 package pebble
 
 import (
-	"cmp"
 	"context"
-	"slices"
+	"errors"
 	"sync/atomic"
+
+	pebbledb "github.com/cockroachdb/pebble/v2"
 
 	"gopush/internal/message"
 )
@@ -108,20 +109,51 @@ func (s *groupStore) DestroyGroup(ctx context.Context, key, name string) (bool, 
 	return found, nil
 }
 
+// maxSingleDeletes is the highest number of entries of groups that are deleted one by one. More
+// entries are deleted as a range, so that a large group delays no push. Ranges must stay rare,
+// because after each of them, the next read sorts all deleted ranges of the memtable again.
+const maxSingleDeletes = 256
+
 // destroyGroup removes g with its consumers and pending entries.
 func (c *commit) destroyGroup(g *group) error {
 	if err := c.delete(groupKey(g.key, g.name)); err != nil {
 		return err
 	}
-	if g.consumers > 0 {
-		if err := c.deletePrefix(groupEntryPrefix(consumerPrefix, g.key, g.name)); err != nil {
+	consumers := groupEntryPrefix(consumerPrefix, g.key, g.name)
+	if err := c.deleteEntries(consumers, consumers, g.consumers); err != nil {
+		return err
+	}
+	return c.deleteEntries(groupEntryPrefix(pendingPrefix, g.key, g.name), g.pendingKey(g.minPending), g.pending)
+}
+
+// deleteEntries removes the n entries whose pebble keys start with prefix. None of them sorts before
+// the pebble key "first".
+func (c *commit) deleteEntries(prefix, first []byte, n int64) error {
+	if n == 0 {
+		return nil
+	}
+	if n > maxSingleDeletes {
+		return c.deletePrefix(prefix)
+	}
+
+	from, err := c.reader()
+	if err != nil {
+		return err
+	}
+	iter, err := newPrefixIter(from, prefix)
+	if err != nil {
+		return err
+	}
+	defer iter.Close()
+	for ok := iter.SeekGE(first); ok; ok = iter.Next() {
+		if err := c.delete(iter.Key()); err != nil {
 			return err
 		}
+		if n--; n == 0 {
+			break // Many deleted entries may follow, and Next would step over all of them.
+		}
 	}
-	if g.pending > 0 {
-		return c.deletePrefix(groupEntryPrefix(pendingPrefix, g.key, g.name))
-	}
-	return nil
+	return iter.Error()
 }
 
 // destroyGroups removes all groups of r's key.
@@ -129,14 +161,40 @@ func (c *commit) destroyGroups(r *record) error {
 	if r.groups == 0 {
 		return nil
 	}
-	for _, prefix := range []byte{groupPrefix, consumerPrefix, pendingPrefix} {
-		if err := c.deletePrefix(appendKeyed(nil, prefix, r.key)); err != nil {
-			return err
-		}
+	groups, isSmall, err := c.smallGroupsOf(r)
+	if err != nil {
+		return err
 	}
 	r.groups = 0
 	c.markChanged(r)
+
+	if !isSmall {
+		deleteAll := func(prefix byte) error { return c.deletePrefix(appendKeyed(nil, prefix, r.key)) }
+		return errors.Join(deleteAll(groupPrefix), deleteAll(consumerPrefix), deleteAll(pendingPrefix))
+	}
+	for _, g := range groups {
+		if err := c.destroyGroup(g); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// smallGroupsOf returns the groups of r's key, if they have at most maxSingleDeletes entries in all.
+func (c *commit) smallGroupsOf(r *record) (groups []*group, isSmall bool, err error) {
+	if r.groups > maxSingleDeletes {
+		return nil, false, nil
+	}
+	from, err := c.reader()
+	if err != nil {
+		return nil, false, err
+	}
+	groups, err = readGroups(from, r)
+	entries := r.groups
+	for _, g := range groups {
+		entries += g.consumers + g.pending
+	}
+	return groups, entries <= maxSingleDeletes, err
 }
 
 // GroupsOf implements store.Groups.
@@ -165,66 +223,36 @@ func (s *groupStore) GroupsOf(ctx context.Context, key string) ([]message.Group,
 }
 
 // groupsOf returns the groups of r's key, sorted by name and without their lag.
-func (in *instance) groupsOf(r *record) ([]message.Group, error) {
+func (in *instance) groupsOf(r *record) (groups []message.Group, err error) {
+	stored, err := readGroups(in.db, r)
+	for _, g := range stored {
+		groups = append(groups, message.Group{
+			Name: g.name, Last: g.last, Read: g.read, Consumers: int(g.consumers), Pending: int(g.pending),
+		})
+	}
+	return groups, err
+}
+
+// readGroups returns the groups of r's key, sorted by name.
+func readGroups(from pebbledb.Reader, r *record) ([]*group, error) {
 	if r.groups == 0 {
 		return nil, nil
 	}
-	iter, err := newPrefixIter(in.db, appendKeyed(nil, groupPrefix, r.key))
+	iter, err := newPrefixIter(from, appendKeyed(nil, groupPrefix, r.key))
 	if err != nil {
 		return nil, err
 	}
 	defer iter.Close()
-	var groups []message.Group
+	var groups []*group
 	for ok := iter.First(); ok; ok = iter.Next() {
-		var g group
+		_, name := splitName(iter.Key())
+		g := &group{key: r.key, name: string(name)}
 		if err := g.decode(iter.Value()); err != nil {
 			return nil, err
 		}
-		_, name := splitName(iter.Key())
-		groups = append(groups, message.Group{
-			Name: string(name), Last: g.last, Read: g.read, Consumers: int(g.consumers), Pending: int(g.pending),
-		})
+		groups = append(groups, g)
 	}
 	return groups, iter.Error()
-}
-
-// countLags sets the Lag of each group to the number of unexpired messages after its position. It
-// needs one pass over the messages, from the newest to the oldest.
-func (in *instance) countLags(ctx context.Context, r *record, groups []message.Group, now int64) error {
-	// the groups, sorted by position in descending order
-	order := make([]*message.Group, len(groups))
-	for i := range groups {
-		order[i] = &groups[i]
-	}
-	slices.SortFunc(order, func(a, b *message.Group) int { return cmp.Compare(b.Last, a.Last) })
-	if len(order) == 0 || r.count == 0 || order[len(order)-1].Last >= r.last {
-		return nil
-	}
-	if err := in.backlog.drain(ctx); err != nil {
-		return err
-	}
-	iter, err := newMessageIter(in.db, r.key, max(r.first, order[len(order)-1].Last+1), never)
-	if err != nil {
-		return err
-	}
-	defer iter.Close()
-	unexpired := int64(0)
-	for ok := iter.Last(); ok; ok = iter.Prev() {
-		for id := idOf(iter.Key()); len(order) > 0 && order[0].Last >= id; order = order[1:] {
-			order[0].Lag = unexpired
-		}
-		m, err := iterMeta(iter)
-		if err != nil {
-			return err
-		}
-		if m.expires > now {
-			unexpired++
-		}
-	}
-	for _, g := range order {
-		g.Lag = unexpired
-	}
-	return iter.Error()
 }
 
 // SetMaxGroupsPerKey changes Config.MaxGroupsPerKey. Existing groups and consumers are kept even

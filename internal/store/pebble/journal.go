@@ -41,6 +41,8 @@ type journal struct {
 	size   int64
 	sealed []sealedJournal // ended journals whose files still exist, oldest first
 	buf    []byte          // buffer of the last record, kept for reuse
+
+	hasDeferred bool // an op with isDeferred was written since the last sync
 }
 
 // sealedJournal is a journal that has ended.
@@ -195,12 +197,20 @@ func (j *journal) write(durable bool, batches ...[]byte) {
 	b := encodeRecord(j.buf, j.number, batches)
 	_, _ = j.file.Write(b)
 	j.size += int64(len(b))
-	if durable && promise.Durability.IsKept() {
-		_ = j.file.SyncData()
+	if durable {
+		j.sync()
 	}
 	j.buf = b
 	if cap(b) > maxSpareRecordBytes {
 		j.buf = nil
+	}
+}
+
+// sync makes all records durable. The caller must check j.disk.failure.
+func (j *journal) sync() {
+	j.hasDeferred = false
+	if promise.Durability.IsKept() {
+		_ = j.file.SyncData()
 	}
 }
 

@@ -51,7 +51,7 @@ func (s *messageStore) DeleteKeys(ctx context.Context, keys []string) (int, erro
 		// After an error, the committer may still write these variables, so they must not be read
 		// then. See doGroupWithResult.
 		done, existed := 0, 0
-		err := s.commits.do(ctx, &op{entries: maxRemovedPerOp, apply: func(c *commit) (err error) {
+		err := s.commits.doRefusable(ctx, &op{entries: maxRemovedPerOp, isOpenEnded: true, apply: func(c *commit) (err error) {
 			done, existed, err = c.deleteKeys(keys)
 			return err
 		}})
@@ -115,7 +115,7 @@ func (c *commit) ordinaryRecord(key string) (*record, error) {
 func (s *messageStore) removeInSteps(ctx context.Context, remove func(*commit) (n int, more bool, err error)) (int, error) {
 	for total := 0; ; {
 		n, more := 0, false
-		err := s.commits.doRefusable(ctx, &op{entries: maxRemovedPerOp, apply: func(c *commit) (err error) {
+		err := s.commits.doRefusable(ctx, &op{entries: maxRemovedPerOp, isOpenEnded: true, apply: func(c *commit) (err error) {
 			n, more, err = remove(c)
 			return err
 		}})

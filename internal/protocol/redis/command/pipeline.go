@@ -8,7 +8,8 @@ import (
 )
 
 // With a store that is reached over a network, consecutive commands of a connection run at the same
-// time if they do not depend on each other. Their replies keep the order of the commands.
+// time if they do not depend on each other. Their replies keep the order of the commands. With the
+// embedded store, they run one after another, and only share a sync (pipeline_ordered.go).
 //
 //	commands ─> Pipeline.Add ─> Pipeline.Run ─┬─ finished: the reply
 //	                                          └─ needs more memory: repeated by Server.Command
@@ -42,7 +43,7 @@ const pipelinedCommands = "del exists memory|usage pttl ttl type unlink xack xau
 	"xread xreadgroup xrevrange xtrim xinfo|consumers xinfo|groups xinfo|stream " +
 	"xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|setid"
 
-// Pipeline is a sequence of independent commands of one connection.
+// Pipeline is a sequence of commands of one connection that wait for the store together.
 type Pipeline struct {
 	Grants []grant.Grant // the Step.Grants of all commands
 
@@ -80,10 +81,16 @@ type pipelineStep struct {
 // that command in the input, in bytes. NewPipeline returns nil if the command must be passed to
 // Server.Command instead.
 func (s *Server) NewPipeline(c *Session, peer Peer, args [][]byte, size int) *Pipeline {
-	if s.cfg.Batches == nil || c.state&(muted|mutedOnce|receivingStarted) != 0 || c.pipeline() != nil || s.findPipelined(args) == nil {
+	if s.cfg.Batches == nil && s.cfg.Syncs == nil {
 		return nil
 	}
-	p := &Pipeline{server: s, session: c, peer: peer, lastByKey: map[string]*definition{}}
+	if c.state&(muted|mutedOnce|receivingStarted) != 0 || c.pipeline() != nil || s.findPipelined(args) == nil {
+		return nil
+	}
+	p := &Pipeline{server: s, session: c, peer: peer}
+	if !s.keepsOrder() {
+		p.lastByKey = map[string]*definition{}
+	}
 	if !p.Add(args, size) {
 		return nil
 	}
@@ -98,6 +105,9 @@ func (s *Server) findPipelined(args [][]byte) *definition {
 		c = c.byName.find(args[1])
 	}
 	if c == nil || !c.pipelined || !c.acceptsArgCount(len(args)) {
+		return nil
+	}
+	if s.keepsOrder() && !c.synced {
 		return nil
 	}
 	// Only XREAD and XREADGROUP set keys.find. With the option BLOCK, they cannot be part of a
@@ -115,7 +125,10 @@ func (s *Server) findPipelined(args [][]byte) *definition {
 // command has had no effect, and no further command may be added.
 func (p *Pipeline) Add(args [][]byte, size int) bool {
 	cmd := p.server.findPipelined(args)
-	if cmd == nil || len(p.steps) == maxPipelined || !p.claimKeys(cmd, args) {
+	if cmd == nil || len(p.steps) == maxPipelined {
+		return false
+	}
+	if !p.server.keepsOrder() && !p.claimKeys(cmd, args) {
 		return false
 	}
 	var step Step
@@ -205,11 +218,24 @@ func (p *Pipeline) MustRun() bool {
 // Step.MaxReplyBytes.
 func (p *Pipeline) MaxBytes() int { return p.bytes + len(p.steps)*commandBytes }
 
-// Run runs the commands concurrently, and may block. It appends their replies to dst in order, and
-// stops at the first command whose reply did not fit into its memory budget. That command must be
-// repeated, and p keeps the later replies until then. After Run, the code that serves the
-// connection must call Session.SetPipeline.
+// Run runs the commands, and may block. It appends their replies to dst in order, and stops at the
+// first command whose reply did not fit into its memory budget. That command must be repeated, and
+// p keeps the later replies until then. After Run, the code that serves the connection must call
+// Session.SetPipeline.
 func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
+	if p.server.keepsOrder() {
+		p.runInOrder(ctx)
+	} else {
+		p.runConcurrently(ctx)
+	}
+	for i := 0; i < len(p.steps) && p.steps[i].done; i++ {
+		dst, p.steps[i].reply = append(dst, p.steps[i].reply...), nil
+	}
+	p.lastByKey, p.messages = nil, nil
+	return dst
+}
+
+func (p *Pipeline) runConcurrently(ctx context.Context) {
 	parallel.Each(len(p.steps), maxPipelined, func(i int) error {
 		s := &p.steps[i]
 		if !s.done {
@@ -221,11 +247,6 @@ func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 		}
 		return nil
 	})
-	for i := 0; i < len(p.steps) && p.steps[i].done; i++ {
-		dst, p.steps[i].reply = append(dst, p.steps[i].reply...), nil
-	}
-	p.lastByKey, p.messages = nil, nil
-	return dst
 }
 
 // SetPipeline attaches p to the session after p has run. The requests of p have not been removed

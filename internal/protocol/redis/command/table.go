@@ -26,6 +26,7 @@ type definition struct {
 
 	destructive bool // the command is listed in destructiveCommands, so its use is logged
 	pipelined   bool // the command can be part of a Pipeline
+	synced      bool // the command can be part of a Pipeline that runs in order
 }
 
 // commandDoc holds the fields that COMMAND DOCS returns.
@@ -99,6 +100,7 @@ func (t table) add(numbered []*definition, commands []definition, parent string)
 		c.fullName, c.number = parent+c.name, uint16(len(numbered))
 		c.right, c.destructive = requiredRight(c), containsWord(destructiveCommands, c.fullName)
 		c.pipelined = containsWord(pipelinedCommands, c.fullName)
+		c.synced = containsWord(syncedCommands, c.fullName)
 		if c.subcommands != nil {
 			c.byName = make(table, len(c.subcommands))
 			numbered = c.byName.add(numbered, c.subcommands, c.name+"|")
