@@ -82,7 +82,7 @@ func (s *Store) GroupsOf(ctx context.Context, key string) (found []message.Group
 			found = append(found, g)
 		}
 		return err
-	}, `SELECT * FROM gopush.list_groups_v1($1, $2)`, []byte(key), s.now())
+	}, `SELECT * FROM gopush.list_groups_v2($1, $2, $3)`, []byte(key), s.now(), store.MaxCounted)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("list the groups of %q: %w", key, err)

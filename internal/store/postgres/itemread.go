@@ -11,8 +11,9 @@ import (
 	"gopush/internal/store"
 )
 
-// A read with more spans, or with a higher limit, gets a statement of its own, so that it does not
-// delay small reads.
+// Large reads must not delay small ones. So a read with more spans gets a statement of its own, and
+// a read with a higher limit shares its statement only with others of its kind. Most of these find
+// few items, for example when each key of a user is erased.
 const maxSharedSpans, maxSharedLimit = 64, 256
 
 // GetItems implements store.Items.
@@ -81,8 +82,10 @@ func (s *itemStore) ReadItems(ctx context.Context, spans []store.Span) (found []
 		return nil, nil
 	case !slices.ContainsFunc(spans, func(span store.Span) bool { return !isPoll(span) }):
 		return s.pollItems(ctx, spans)
-	case len(spans) > maxSharedSpans || slices.ContainsFunc(spans, isLarge):
+	case len(spans) > maxSharedSpans:
 		found, err = s.readSpans(ctx, spans)
+	case slices.ContainsFunc(spans, isLarge):
+		found, err = s.owner.reads.pages.Do(ctx, slices.Clone(spans))
 	default:
 		// The statement may outlast this call, so it needs its own copy of the spans.
 		found, err = s.owner.reads.spans.Do(ctx, slices.Clone(spans))

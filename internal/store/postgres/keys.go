@@ -28,6 +28,15 @@ func (s *Store) Info(ctx context.Context, key string) (store.Info, error) {
 
 // InfoBatch implements store.Shared.
 func (s *Store) InfoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
+	if len(keys) == 1 {
+		info, err := s.Info(ctx, keys[0]) // Info shares its statement with concurrent calls.
+		return []store.Result[store.Info]{{Value: info, Err: err}}
+	}
+	return s.readInfos(ctx, keys)
+}
+
+// readInfos reads the records of keys with one statement.
+func (s *Store) readInfos(ctx context.Context, keys []string) []store.Result[store.Info] {
 	results := make([]store.Result[store.Info], 0, len(keys))
 	scan := func(rows pgx.Rows) error {
 		info, err := scanInfo(rows)

@@ -89,6 +89,10 @@ func (s *clockedStore) smallCalls() []namedCall {
 		{"BacklogBatch", func() error {
 			return s.BacklogBatch(ctx, []store.BacklogQuery{{Key: "k", Limit: 5}, {Key: "small", Limit: 5}})[0].Err
 		}},
+		{"GroupsOf", func() error {
+			_ = s.CreateGroup(ctx, "k", "unread", 0, false) // The second call finds the group.
+			return errorOf(s.GroupsOf(ctx, "k"))
+		}},
 		{"Keys", func() error {
 			_, _, err := s.Keys(ctx, "", "", 5)
 			return err

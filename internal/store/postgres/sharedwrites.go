@@ -16,12 +16,19 @@ type sharedWrites struct {
 	deliveries store.Combiner[message.GroupRead, message.GroupResult]
 	acks       store.Combiner[ack, int]
 	creations  store.Combiner[store.Item, creation]
+
+	keyDeletions     store.Combiner[string, deletedKey]
+	versionDeletions store.Combiner[versionDeletion, deletedVersions]
+	tokenDeletions   store.Combiner[string, int]
 }
 
 func (w *sharedWrites) init(s *Store) {
 	w.deliveries.Call, w.deliveries.Timeout = s.deliverShared, pg.DefaultTimeout
 	w.acks.Call, w.acks.Timeout = s.ackShared, pg.DefaultTimeout
 	w.creations.Call, w.creations.Timeout = s.createItems, pg.DefaultTimeout
+	initCombiner(&w.keyDeletions, s.deleteShared)
+	initCombiner(&w.versionDeletions, s.deleteVersionsShared)
+	initCombiner(&w.tokenDeletions, s.deleteAllTokens)
 }
 
 // writeShared is like c.Do for a write. If ctx ends during the call, the error is ErrUnknown,

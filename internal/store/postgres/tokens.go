@@ -77,22 +77,61 @@ func (s *Store) readTokens(ctx context.Context, queries []tokenQuery) []store.Re
 
 // HasTokens implements store.Tokens.
 func (s *Store) HasTokens(ctx context.Context, key string) (has bool, err error) {
-	if err := s.db.Read(ctx, pg.Into(&has), `SELECT gopush.has_tokens_v1($1)`, []byte(key)); err != nil {
+	if has, err = s.reads.hasTokens.Do(ctx, key); err != nil {
 		return false, fmt.Errorf("look for tokens of %q: %w", key, err)
 	}
 	return has, nil
 }
 
+// findTokens answers several calls of HasTokens with one statement.
+func (s *Store) findTokens(ctx context.Context, keys []string) []store.Result[bool] {
+	const sql = `SELECT n, gopush.has_tokens_v1(key) FROM unnest($1::bytea[]) WITH ORDINALITY k (key, n)`
+	results := make([]store.Result[bool], len(keys))
+	if err := s.db.Read(ctx, scanByOrdinal(results), sql, toBytes(keys)); err != nil {
+		return failAll[bool](len(keys), err)
+	}
+	return results
+}
+
 // DeleteTokens implements store.Tokens.
 func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (removed int, err error) {
-	var list [][]byte // nil stands for all tokens
-	for i := range hashes {
-		list = append(list, hashes[i][:])
+	if len(hashes) == 0 {
+		removed, err = writeShared(ctx, &s.batched.tokenDeletions, key)
+	} else {
+		list := column(hashes, func(hash [32]byte) []byte { return hash[:] })
+		err = s.db.Write(ctx, pg.Into(&removed), `SELECT gopush.delete_tokens_v1($1, $2)`, []byte(key), list)
 	}
-	if err := s.db.Write(ctx, pg.Into(&removed), `SELECT gopush.delete_tokens_v1($1, $2)`, []byte(key), list); err != nil {
+	if err != nil {
 		return 0, fmt.Errorf("delete tokens of %q: %w", key, err)
 	}
 	return removed, nil
+}
+
+// deleteAllTokens deletes the tokens of several keys in one transaction. It takes the keys in byte
+// order, so that concurrent calls cannot deadlock.
+func (s *Store) deleteAllTokens(ctx context.Context, keys []string) []store.Result[int] {
+	const sql = `SELECT k.n, removed FROM (
+			SELECT * FROM unnest($1::bytea[]) WITH ORDINALITY k (key, n) ORDER BY key, n
+		) k, LATERAL gopush.delete_tokens_v1(k.key, NULL) removed`
+	results := make([]store.Result[int], len(keys))
+	if err := s.db.Write(ctx, scanByOrdinal(results), sql, toBytes(keys)); err != nil {
+		return failAll[int](len(keys), err)
+	}
+	return results
+}
+
+// scanByOrdinal returns a scan function for rows that have a position in results, counted from 1,
+// and the value for that position.
+func scanByOrdinal[T any](results []store.Result[T]) func(pgx.Rows) error {
+	return func(row pgx.Rows) error {
+		var n int
+		var value T
+		if err := row.Scan(&n, &value); err != nil {
+			return err
+		}
+		results[n-1].Value = value
+		return nil
+	}
 }
 
 // sweepTokens removes the tokens that can no longer be renewed. It considers only those whose

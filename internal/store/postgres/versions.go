@@ -3,6 +3,8 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/jackc/pgx/v5"
 
@@ -38,19 +40,101 @@ func (s *Store) SkipReplaced(ctx context.Context, key string, ids []int64) (skip
 	return skipped, nil
 }
 
+// maxSharedDeletedIDs is the highest number of IDs with which DeleteVersions shares a transaction.
+const maxSharedDeletedIDs = 64
+
 // DeleteVersions implements store.Versions.
-func (s *Store) DeleteVersions(ctx context.Context, key string, ids []int64, byAnyID bool) (deleted []store.Version, err error) {
-	var isStream bool
-	var mids, firsts []int64
-	const sql = "SELECT * FROM gopush.delete_versions_v1($1, $2, $3, $4)"
-	if err := s.db.Write(ctx, pg.Into(&isStream, &mids, &firsts), sql, []byte(key), ids, byAnyID, s.now()); err != nil {
-		return nil, fmt.Errorf("delete from %q: %w", key, err)
+func (s *Store) DeleteVersions(ctx context.Context, key string, ids []int64, byAnyID bool) ([]store.Version, error) {
+	var deleted deletedVersions
+	var err error
+	// With byAnyID, the result does not show which ID has selected a message, so it could not be
+	// divided among several calls.
+	if byAnyID || len(ids) > maxSharedDeletedIDs {
+		err = s.db.Run(ctx, pg.Durable, s.deleteVersionsSQL(key, ids, byAnyID, &deleted))
+	} else {
+		deleted, err = writeShared(ctx, &s.batched.versionDeletions, versionDeletion{key, slices.Clone(ids)})
 	}
-	if isStream {
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("delete from %q: %w", key, err)
+	case deleted.isStream:
 		return nil, message.ErrStream
 	}
-	for i, id := range mids {
-		deleted = append(deleted, store.Version{ID: id, First: firsts[i]})
+	return deleted.versions, nil
+}
+
+// A versionDeletion holds the arguments of a call of DeleteVersions without byAnyID.
+type versionDeletion struct {
+	key string
+	ids []int64
+}
+
+// deletedVersions is the result of deleting versions from one key.
+type deletedVersions struct {
+	isStream bool // nothing was deleted, because the key is a stream
+	versions []store.Version
+}
+
+// deleteVersionsSQL returns a statement that deletes versions from key, and sets deleted.
+func (s *Store) deleteVersionsSQL(key string, ids []int64, byAnyID bool, deleted *deletedVersions) pg.Statement {
+	return pg.Statement{
+		SQL:  "SELECT * FROM gopush.delete_versions_v1($1, $2, $3, $4)",
+		Args: []any{[]byte(key), ids, byAnyID, s.now()},
+		Scan: func(row pgx.Rows) error {
+			var mids, firsts []int64
+			*deleted = deletedVersions{}
+			err := row.Scan(&deleted.isStream, &mids, &firsts)
+			for i := range min(len(mids), len(firsts)) {
+				deleted.versions = append(deleted.versions, store.Version{ID: mids[i], First: firsts[i]})
+			}
+			return err
+		},
 	}
-	return deleted, nil
+}
+
+// maxLockedKeys limits the keys of one transaction of deleteVersionsShared. Each needs a statement,
+// and pushes to any of them wait until the commit.
+const maxLockedKeys = 16
+
+// deleteVersionsShared performs several calls of DeleteVersions with one statement for each key. If
+// calls name the same message, the first of them has deleted it.
+func (s *Store) deleteVersionsShared(ctx context.Context, calls []versionDeletion) []store.Result[deletedVersions] {
+	idsByKey := map[string][]int64{}
+	for _, call := range calls {
+		idsByKey[call.key] = append(idsByKey[call.key], call.ids...)
+	}
+
+	byKey := map[string]*store.Result[deletedVersions]{}
+	sorted := slices.Sorted(maps.Keys(idsByKey)) // Keys are locked in byte order.
+	for keys := range slices.Chunk(sorted, maxLockedKeys) {
+		var statements []pg.Statement
+		for _, key := range keys {
+			byKey[key] = new(store.Result[deletedVersions])
+			statements = append(statements, s.deleteVersionsSQL(key, idsByKey[key], false, &byKey[key].Value))
+		}
+		err := s.db.Run(ctx, pg.Durable, statements...)
+		for _, key := range keys {
+			byKey[key].Err = err
+		}
+	}
+
+	results := make([]store.Result[deletedVersions], len(calls))
+	for i, call := range calls {
+		ofKey := byKey[call.key]
+		results[i].Value, results[i].Err = ofKey.Value.take(call.ids), ofKey.Err
+	}
+	return results
+}
+
+// take removes the versions with the given IDs from d, and returns them.
+func (d *deletedVersions) take(ids []int64) deletedVersions {
+	taken := deletedVersions{isStream: d.isStream}
+	d.versions = slices.DeleteFunc(d.versions, func(v store.Version) bool {
+		isNamed := slices.Contains(ids, v.ID)
+		if isNamed {
+			taken.versions = append(taken.versions, v)
+		}
+		return isNamed
+	})
+	return taken
 }
