@@ -75,10 +75,18 @@ func (s *Store) GroupsOf(ctx context.Context, key string) (found []message.Group
 	return found, err
 }
 
-// countAfter counts the unexpired messages with an ID above id.
+// countAfter counts the messages with an ID above id. It leaves out the expired ones, unless it
+// would have to look at more than store.MaxCounted messages.
 func (r *record) countAfter(id int64, now time.Time) (n int64) {
-	for i := len(r.messages) - 1; i >= 0 && r.messages[i].ID > id; i-- {
-		if r.messages[i].Expires.After(now) {
+	if id >= r.last {
+		return 0
+	}
+	after := r.messages[r.search(id+1):]
+	if len(after) > store.MaxCounted {
+		return int64(len(after))
+	}
+	for i := range after {
+		if after[i].Expires.After(now) {
 			n++
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // groupStore implements store.Groups.
@@ -141,7 +142,7 @@ func (s *groupStore) DestroyGroup(ctx context.Context, key, group string) (bool,
 
 // GroupsOf implements store.Groups.
 func (s *groupStore) GroupsOf(ctx context.Context, key string) ([]message.Group, error) {
-	values, err := s.runGroup(ctx, groupsOfScript, "list", key, "")
+	values, err := s.runGroup(ctx, groupsOfScript, "list", key, "", strconv.Itoa(store.MaxCounted))
 	if err != nil {
 		return nil, err
 	}
@@ -154,11 +155,13 @@ func (s *groupStore) GroupsOf(ctx context.Context, key string) ([]message.Group,
 
 // parseGroups parses the reply of groupsof.lua.
 func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
-	if len(values) != 4 {
+	if len(values) != 7 {
 		return nil, fmt.Errorf("groupsof.lua replied %d values", len(values))
 	}
 	t := tuple{values: values}
-	infos, fields, unexpired := t.array(1), parseAt(&t, 2, (*rueidis.RedisMessage).AsStrSlice), parseAt(&t, 3, parseStreamIDs)
+	infos, fields := t.array(1), parseAt(&t, 2, (*rueidis.RedisMessage).AsStrSlice)
+	length, behind := t.number(3), t.number(4)
+	oldest, unexpired := parseAt(&t, 5, parseStreamIDs), parseAt(&t, 6, parseStreamIDs)
 	if t.err != nil {
 		return nil, t.err
 	}
@@ -172,12 +175,24 @@ func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 		if err != nil {
 			return nil, err
 		}
-		delivered, _ := slices.BinarySearch(unexpired, g.Last+1)
-		g.Lag = int64(len(unexpired) - delivered)
+		if g.Last <= behind {
+			g.Lag = length - countUpTo(oldest, g.Last)
+		} else {
+			g.Lag = int64(len(unexpired)) - countUpTo(unexpired, g.Last)
+		}
 		groups = append(groups, g)
 	}
 	slices.SortFunc(groups, func(a, b message.Group) int { return cmp.Compare(a.Name, b.Name) })
 	return groups, nil
+}
+
+// countUpTo returns how many of the sorted IDs are at most id.
+func countUpTo(ids []int64, id int64) int64 {
+	n, isFound := slices.BinarySearch(ids, id)
+	if isFound {
+		n++
+	}
+	return int64(n)
 }
 
 // parseGroup parses one group of the reply of XINFO GROUPS. The map gives, for each group name, the

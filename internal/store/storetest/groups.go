@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // groupTests returns the tests for the contract of store.Groups.
@@ -21,6 +22,7 @@ func groupTests() map[string]func(*testing.T, Open) {
 		"groups/of binary names":        testGroupBinaryNames,
 		"groups/deleted with their key": testGroupDeletedWithKey,
 		"groups/entries read and lag":   testGroupReadCountAndLag,
+		"groups/lag in a long key":      testLagInLongKey,
 		"groups/kept while in use":      testGroupUseKeepsRecord,
 		"groups/pending is bounded":     testPendingIsBounded,
 		"groups/consumers":              testConsumers,
@@ -229,6 +231,37 @@ func testGroupDeletedWithKey(t *testing.T, open Open) {
 	f.wantDelivered("g", "c", 0, 4)
 	f.mustCreateGroup("only", "g", 0, true)
 	f.wantGroups("only", message.Group{Name: "g", Read: -1})
+}
+
+// testLagInLongKey checks the lags in a key whose messages a store counts from either end, with
+// deletions before and after each position.
+func testLagInLongKey(t *testing.T, open Open) {
+	const last = store.MaxCounted + 99
+	f := newFixture(t, open, 0)
+	f.mustAppend(f.chain("k", 0, last, time.Hour)...)
+	for name, position := range map[string]int64{"a new": 0, "b moved": idOf(6), "c slow": 0, "d fast": idOf(last - 5), "e done": message.LastID} {
+		f.mustCreateGroup("k", name, position, false)
+	}
+	f.wantDelivered("c slow", "c", 10, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9)
+	wantLags := func(want ...int64) {
+		t.Helper()
+		var got []int64
+		for _, g := range f.groups("k") {
+			got = append(got, g.Lag)
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("the lags are %v, want %v", got, want)
+		}
+	}
+	wantLags(last+1, last-6, last-9, 5, 0)
+
+	n, err := f.s.Delete(f.ctx, "k", idOf(0), idOf(7), idOf(9), idOf(500), idOf(last))
+	f.wantCount("Delete", n, err, 5)
+	wantLags(last-4, last-10, last-11, 4, 0)
+
+	n, err = f.s.Trim(f.ctx, "k", -1, idOf(20))
+	f.wantCount("Trim", n, err, 17)
+	wantLags(last-21, last-21, last-21, 4, 0)
 }
 
 // testGroupReadCountAndLag checks that a group's lag is exact. It also checks that the number of
