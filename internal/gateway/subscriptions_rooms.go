@@ -144,6 +144,7 @@ type loopRooms struct {
 	loopBit uint64 // this loop's bit in Rooms.listening and Rooms.occupied
 	byKey   map[string]room
 	details map[subscriptionID]memberDetails // has no entries with the zero value
+	changed map[string][]id                  // by key; see Rooms.Changes
 }
 
 // room counts the subscriptions that one loop has to a key that the Observer tracks.
@@ -227,6 +228,10 @@ func (rs *loopRooms) Leave(l *loop, c *conn, s *subscription) {
 func (rs *loopRooms) count(l *loop, c *conn, s *subscription, delta int32, tracking Tracking) room {
 	key := l.subs.NameOf(s.ref).name
 	r := rs.byKey[key]
+	if r.ref != 0 && r.tracking != tracking {
+		rs.dropChanges(key) // This affects all members.
+	}
+	rs.noteChange(l, c, s)
 	r.ref, r.tracking = s.ref, tracking
 	if rs.detailsOf(c, s).untracked&TrackOccupancy == 0 {
 		r.subscribers += delta
@@ -312,13 +317,18 @@ func (rs *loopRooms) Collect(l *loop, key string, which Tracking, answer chan<- 
 				answer <- found
 				return false
 			}
-			if d := rs.detailsOf(c, s); s.kinds&observed != 0 && rs.byKey[key].tracking&^d.untracked&which != 0 {
-				found = append(found, memberOf(l, c, d))
+			if rs.isTracked(c, s, rs.byKey[key], which) {
+				found = append(found, memberOf(l, c, rs.detailsOf(c, s)))
 			}
 			next = c.index + 1
 		}
 		return true
 	})
+}
+
+// isTracked reports whether the subscription s of c takes part in the given tracking of its room r.
+func (rs *loopRooms) isTracked(c *conn, s *subscription, r room, which Tracking) bool {
+	return s.kinds&observed != 0 && r.tracking&^rs.detailsOf(c, s).untracked&which != 0
 }
 
 // Next iterates over the subscribers of r in the order of their connection indexes. It returns the
@@ -345,6 +355,9 @@ func (rs *loopRooms) detailsOf(c *conn, s *subscription) memberDetails {
 
 func (rs *loopRooms) setDetails(l *loop, c *conn, s *subscription, d memberDetails) {
 	l.memory.Resize(c, len(rs.detailsOf(c, s).info), len(d.info))
+	if s.kinds&observed != 0 {
+		rs.noteChange(l, c, s)
+	}
 	if id := (subscriptionID{c.index, s.ref}); d == (memberDetails{}) {
 		rs.details = without(rs.details, id)
 	} else {

@@ -167,6 +167,7 @@ func (u *users) set(l *loop, c *conn, identity message.Identity) {
 	}
 	l.memory.Resize(c, len(entry.identity.Info), len(identity.Info))
 	entry.identity = identity
+	l.subs.Rooms.NoteIdentity(l, c)
 	u.closeIfRevoked(l, c, identity)
 }
 

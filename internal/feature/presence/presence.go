@@ -33,6 +33,8 @@ import (
 // Rooms is the gateway's side of presence. *gateway.Rooms implements it.
 type Rooms interface {
 	Members(ctx context.Context, key string, which gateway.Tracking) ([]message.Sender, error)
+	Changes(ctx context.Context, key string) (changes []gateway.Notice, isComplete bool, err error)
+	StopChanges(key string)
 	Notify(key string, notices []gateway.Notice)
 	Refresh(ctx context.Context) (changed bool)
 }
@@ -57,12 +59,13 @@ type Config struct {
 // Presence answers queries for the members of keys, and exchanges joins and leaves with the other
 // nodes. It is safe for concurrent use.
 type Presence struct {
-	cfg     Config
-	rooms   Rooms
-	changes changeLog
-	mirrors mirrors
-	queries sharedQueries
-	stats   counters
+	cfg      Config
+	rooms    Rooms
+	changes  changeLog
+	mirrors  mirrors
+	queries  sharedQueries
+	listings listings
+	stats    counters
 }
 
 // New returns a Presence that observes the gateway. Call it before the gateway and the cluster run.

@@ -38,7 +38,8 @@ type node struct {
 	members  []message.Sender
 	notices  []string
 	isCutOff bool
-	lookups  int // calls of Rooms.Members
+	lookups  int              // calls of Rooms.Members
+	changes  []gateway.Notice // for Rooms.Changes; nil unless they are noted
 }
 
 // simulate runs a test with a simulated clock.
@@ -121,6 +122,23 @@ func (r simulatedRooms) Members(context.Context, string, gateway.Tracking) (memb
 	return members, nil
 }
 
+func (r simulatedRooms) Changes(context.Context, string) (changes []gateway.Notice, isComplete bool, err error) {
+	r.net.change(func() { changes, r.changes = r.changes, []gateway.Notice{} })
+	return changes, changes != nil, nil
+}
+
+func (r simulatedRooms) StopChanges(string) { r.net.change(func() { r.changes = nil }) }
+
+// announce reports a join or a leave.
+func (n *node) announce(notice gateway.Notice) {
+	n.net.change(func() {
+		if n.changes != nil {
+			n.changes = append(n.changes, notice)
+		}
+	})
+	n.observer.Announce(key, notice)
+}
+
 func (r simulatedRooms) Notify(_ string, notices []gateway.Notice) {
 	r.net.change(func() {
 		for _, n := range notices {
@@ -136,7 +154,7 @@ func member(client string) message.Sender { return message.Sender{User: client[:
 func (n *node) join(clients ...string) {
 	for _, client := range clients {
 		n.net.change(func() { n.members = append(n.members, member(client)) })
-		n.observer.Announce(key, gateway.Notice{Member: member(client)})
+		n.announce(gateway.Notice{Member: member(client)})
 	}
 }
 
@@ -144,7 +162,7 @@ func (n *node) leave(client string) {
 	n.net.change(func() {
 		n.members = slices.DeleteFunc(n.members, func(m message.Sender) bool { return m.Client == client })
 	})
-	n.observer.Announce(key, gateway.Notice{Member: member(client), Left: true})
+	n.announce(gateway.Notice{Member: member(client), Left: true})
 }
 
 // expect lets a second pass, and checks the notices since the last call, in any order.
