@@ -32,6 +32,7 @@ type directory struct {
 
 	files     []file   // the logs and tables, oldest first
 	log       vfs.File // the open log, which is the last element of files; may be nil
+	unindexed segment  // the end of the open log, which is not in its segments yet
 	isFailing bool     // writing fails, and a warning was logged
 	// openedAt is the Unix millisecond at which the directory was opened, or 0 once it has had a log.
 	openedAt int64
@@ -200,6 +201,7 @@ func (d *directory) write(entries []byte) bool {
 	}
 	d.isFailing = false
 	last.size += int64(len(b))
+	last.index(&d.unindexed, b)
 	if last.size >= min(maxLogBytes, d.maxBytes/minFiles) {
 		d.closeLog()
 	}
@@ -243,7 +245,7 @@ func (d *directory) openLog() bool {
 		d.warnOnce(err)
 		return false
 	}
-	d.files = append(d.files, next)
+	d.files, d.unindexed = append(d.files, next), segment{}
 	return true
 }
 

@@ -181,6 +181,42 @@ func splitEntry(b []byte) (first, rest []byte, err error) {
 
 func entryName(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
+func entryKind(b []byte) kind { return kind(flags(b[nameSize]) & kindMask) }
+
+func entryConnection(b []byte) uint64 {
+	return uint64(b[nameSize+1])<<32 | uint64(binary.BigEndian.Uint32(b[nameSize+2:]))
+}
+
+// subscriberOf returns the user in an entry of kindBegin or kindRead, and nothing for other kinds.
+// It is several times faster than parseEntry. The result points into b.
+func subscriberOf(b []byte) []byte {
+	at, numbers := headerSize, 1 // Each of the two kinds has a start ID before the user.
+	if flags(b[nameSize])&flagNoStartID != 0 {
+		numbers = 0
+	}
+	switch entryKind(b) {
+	case kindBegin:
+		at += 1 + 4 // the protocol and the token
+	case kindRead:
+		at, numbers = at+1, numbers+1 // the protocol, and the last ID
+	default:
+		return nil
+	}
+
+	if at < len(b) && b[at] > 0 {
+		at += int(b[at]) + 2 // the address and the port
+	}
+	for at++; numbers > 0 && at < len(b); at++ {
+		if b[at] < 0x80 { // the last byte of a varint
+			numbers--
+		}
+	}
+	if at >= len(b) {
+		return nil
+	}
+	return b[at+1 : min(at+1+int(b[at]), len(b))]
+}
+
 // parseEntry decodes an entry returned by splitEntry. The field positions of the result points into
 // b.
 func parseEntry(b []byte) (e entry, err error) {
@@ -190,10 +226,9 @@ func parseEntry(b []byte) (e entry, err error) {
 		return e, errDamaged
 	}
 	e.name = entryName(header)
-	e.kind, e.flags = kind(flags(header[nameSize])&kindMask), flags(header[nameSize])&^kindMask
-	at := header[nameSize+1:]
-	e.connection = uint64(at[0])<<32 | uint64(binary.BigEndian.Uint32(at[1:]))
-	at = at[connectionSize:]
+	e.kind, e.flags = entryKind(header), flags(header[nameSize])&^kindMask
+	e.connection = entryConnection(header)
+	at := header[nameSize+1+connectionSize:]
 	e.at = int64(binary.BigEndian.Uint16(at))<<32 | int64(binary.BigEndian.Uint32(at[2:]))
 	switch e.kind {
 	case kindBegin:

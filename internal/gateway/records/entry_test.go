@@ -42,9 +42,13 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
+		subscriber := string(subscriberOf(first))
 		e, err := parseEntry(first)
 		if err != nil {
 			return
+		}
+		if e.kind != kindRefusal && subscriber != e.user {
+			t.Fatalf("subscriberOf %+v = %q", e, subscriber)
 		}
 		e.positionOf(7)
 		encoded, _, err := splitEntry(e.append(nil))
@@ -89,7 +93,7 @@ func FuzzFiles(f *testing.F) {
 			if err = errors.Join(err, w.Close()); err != nil {
 				t.Fatal(err)
 			}
-			_ = target.find(disk, "", []uint64{0, 6, 7}, func(b []byte) { _, _ = parseEntry(b) })
+			_ = target.find(disk, "", []uint64{0, 6, 7}, new(filter), func(b []byte) { _, _ = parseEntry(b) })
 		}
 		if table, err := buildTable(content[:intactLength(content)]); err == nil && len(table)%blockSize != 0 {
 			t.Fatalf("a table has %d bytes", len(table))
@@ -122,7 +126,7 @@ func TestTableContainsAllEntriesOfItsLog(t *testing.T) {
 	for name := range uint64(13_000 / 7) {
 		name *= 7
 		var got []uint64
-		err := target.find(disk, "", []uint64{name}, func(b []byte) {
+		err := target.find(disk, "", []uint64{name}, new(filter), func(b []byte) {
 			e, _ := parseEntry(b)
 			got = append(got, e.connection)
 		})

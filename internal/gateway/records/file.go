@@ -36,6 +36,7 @@ type file struct {
 	createdAt int64 // when the log was started, in Unix milliseconds; unique among the files
 	isTable   bool
 	size      int64
+	segments  []segment // the index of a log that this process has written
 }
 
 func (f *file) name() string {
@@ -149,9 +150,14 @@ func buildTable(log []byte) ([]byte, error) {
 }
 
 // find calls the callback for each entry of f that is stored under one of the given names (see
-// nameOf), which must be sorted. Entries with the same name are passed in the order they were
-// written. The callback's argument is valid only during the call.
-func (f *file) find(disk vfs.FS, dir string, names []uint64, do func(entry []byte)) error {
+// nameOf), which must be sorted, and that the filter selects. Entries with the same name are passed
+// in the order they were written. The callback's argument is valid only during the call.
+func (f *file) find(disk vfs.FS, dir string, names []uint64, wanted *filter, found func(entry []byte)) error {
+	do := func(entry []byte) {
+		if wanted.selects(entry) {
+			found(entry)
+		}
+	}
 	r, err := disk.Open(disk.PathJoin(dir, f.name()))
 	if err != nil {
 		return err
@@ -164,21 +170,36 @@ func (f *file) find(disk vfs.FS, dir string, names []uint64, do func(entry []byt
 			}
 		}
 	} else {
-		err = findInLog(r, f.size, names, do)
+		err = f.findInLog(r, names, wanted, do)
 	}
 	return errors.Join(err, r.Close())
 }
 
-func findInLog(r io.ReaderAt, size int64, names []uint64, do func(entry []byte)) error {
-	log := make([]byte, size)
-	if n, err := r.ReadAt(log, 0); n < len(log) {
-		return fmt.Errorf("%w: %w", errDamaged, err)
-	}
-	return forEachEntry(log, func(e []byte) {
-		if _, wanted := slices.BinarySearch(names, entryName(e)); wanted {
-			do(e)
+// findInLog reads the parts of a log that the index does not rule out.
+func (f *file) findInLog(r io.ReaderAt, names []uint64, wanted *filter, do func(entry []byte)) error {
+	var blocks []byte
+	read := func(start, end int64) error {
+		blocks = slices.Grow(blocks[:0], int(end-start))[:end-start]
+		if n, err := r.ReadAt(blocks, start); n < len(blocks) {
+			return fmt.Errorf("%w: %w", errDamaged, err)
 		}
-	})
+		return forEachEntry(blocks, func(e []byte) {
+			if _, isNamed := slices.BinarySearch(names, entryName(e)); isNamed {
+				do(e)
+			}
+		})
+	}
+
+	start, hashes := int64(0), wanted.hashes(names)
+	for _, s := range f.segments {
+		if hashes != nil && !s.hasAny(hashes) {
+			wanted.hasSkippedEnds = wanted.hasSkippedEnds || s.hasEnds
+		} else if err := read(start, s.end); err != nil {
+			return err
+		}
+		start = s.end
+	}
+	return read(start, f.size)
 }
 
 // tableReader is an open table file.

@@ -36,7 +36,7 @@ func (s *Store) AddRead(c *Connection, key string, first, last int64) {
 // or the store is closed.
 func (s *Store) FindReads(ctx context.Context, q Query) (found []Read, err error) {
 	name := nameOfReads(q.Key)
-	all, _, err := s.readEntries(ctx, &q, []uint64{name})
+	all, _, err := s.readEntries(ctx, filter{user: q.User}, []uint64{name})
 	if err != nil {
 		return nil, err
 	}

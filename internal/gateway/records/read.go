@@ -28,9 +28,31 @@ type Query struct {
 	Limit int
 }
 
-// excludes reports whether e is known to describe a subscription or a read of another user.
-func (q *Query) excludes(e *entry) bool {
-	return q.User != "" && e.kind != kindRefusal && e.user != "" && e.user != q.User
+// A filter selects the entries that a Query needs. It works on the encoded entries, because a key
+// may have those of a whole crowd. The zero value selects all entries.
+type filter struct {
+	user string // Query.User
+
+	// An entry of kindEnd has no user, so it is selected by its connection. The entries that name
+	// the user's connections may be in older files, so this takes a second pass.
+	connections    map[uint64]bool // nil in the first pass
+	hasSkippedEnds bool
+}
+
+// selects reports whether the query needs the entry b, which splitEntry has returned.
+func (f *filter) selects(b []byte) bool {
+	if f.user == "" {
+		return true
+	}
+	if entryKind(b) != kindEnd {
+		user := subscriberOf(b)
+		return len(user) == 0 || string(user) == f.user
+	}
+	if f.connections == nil {
+		f.hasSkippedEnds = true
+		return false
+	}
+	return f.connections[entryConnection(b)]
 }
 
 // Find returns records of the connections that subscribed to q.Key, newest first. The returned time
@@ -43,7 +65,7 @@ func (s *Store) Find(ctx context.Context, q Query, isOpen func(connection uint64
 	if q.User != "" {
 		limit = math.MaxInt // Some records get their user only when they are completed.
 	}
-	all, since, err := s.readEntries(ctx, &q, []uint64{nameNode, nameOtherKeys, min(name, nameUnknownKey), max(name, nameUnknownKey)})
+	all, since, err := s.readEntries(ctx, filter{user: q.User}, []uint64{nameNode, nameOtherKeys, min(name, nameUnknownKey), max(name, nameUnknownKey)})
 	if err != nil {
 		return nil, since, err
 	}
@@ -91,9 +113,9 @@ func (s *Store) Find(ctx context.Context, q Query, isOpen func(connection uint64
 type entriesByName map[uint64][]entry
 
 // readEntries returns the entries that are stored under the given names (see nameOf), which must be
-// sorted, unless q excludes them. If there are very many entries, it returns only the newest. No
+// sorted, as far as f selects them. If there are very many entries, it returns only the newest. No
 // entry after the returned time is missing.
-func (s *Store) readEntries(ctx context.Context, q *Query, names []uint64) (all entriesByName, since time.Time, err error) {
+func (s *Store) readEntries(ctx context.Context, f filter, names []uint64) (all entriesByName, since time.Time, err error) {
 	var damaged *file
 	for range maxReadAttempts {
 		files, err := s.listFiles(ctx, damaged)
@@ -101,7 +123,7 @@ func (s *Store) readEntries(ctx context.Context, q *Query, names []uint64) (all 
 			return all, since, err
 		}
 		var at int64
-		all, at, damaged, err = s.readFiles(files, q, names)
+		all, at, damaged, err = s.readSelected(files, f, names)
 		switch {
 		case err == nil:
 			return all, time.UnixMilli(at).UTC(), nil
@@ -126,18 +148,38 @@ func (s *Store) listFiles(ctx context.Context, damaged *file) ([]file, error) {
 	}
 }
 
+// readSelected calls readFiles for each pass that f needs.
+func (s *Store) readSelected(files []file, f filter, names []uint64) (all entriesByName, since int64, unreadable *file, err error) {
+	all, since, unreadable, err = s.readFiles(files, &f, names)
+	if err != nil || !f.hasSkippedEnds {
+		return all, since, unreadable, err
+	}
+	f.connections = map[uint64]bool{}
+	for _, entries := range all {
+		for i := range entries {
+			if e := &entries[i]; e.kind == kindBegin || e.kind == kindAdditional {
+				f.connections[e.connection] = true
+			}
+		}
+	}
+	if len(f.connections) == 0 {
+		return all, since, nil, nil
+	}
+	return s.readFiles(files, &f, names)
+}
+
 // readFiles reads the files from the newest to the oldest, until it has maxEntriesRead entries. No
 // entry after the returned time, in Unix milliseconds, is missing. If a file cannot be read,
 // readFiles returns that file with the error.
-func (s *Store) readFiles(files []file, q *Query, names []uint64) (all entriesByName, since int64, unreadable *file, err error) {
+func (s *Store) readFiles(files []file, f *filter, names []uint64) (all entriesByName, since int64, unreadable *file, err error) {
 	all = make(entriesByName)
 	since = s.cfg.Now().UnixMilli()
 	total := 0
 	for i := len(files) - 1; i >= 0 && total < maxEntriesRead; i-- {
 		part := make(entriesByName)
-		err := files[i].find(s.dir.fs, s.dir.dir, names, func(b []byte) {
+		err := files[i].find(s.dir.fs, s.dir.dir, names, f, func(b []byte) {
 			// Skip the entries that only a later version can parse.
-			if e, err := parseEntry(b); err == nil && !q.excludes(&e) {
+			if e, err := parseEntry(b); err == nil {
 				e.positions = slices.Clone(e.positions)
 				part[e.name] = append(part[e.name], e)
 			}
@@ -262,7 +304,7 @@ func (s *Store) complete(ctx context.Context, all []*partialRecord, name uint64,
 		return since, nil
 	}
 	slices.Sort(names)
-	found, since, err := s.readEntries(ctx, &Query{}, slices.Compact(names))
+	found, since, err := s.readEntries(ctx, filter{}, slices.Compact(names))
 	if err != nil {
 		return since, err
 	}
