@@ -27,35 +27,46 @@ func (e *export) writeOwnKeys(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		infos, err := e.Keys.Infos(ctx, keys)
-		for i := 0; i < len(keys) && err == nil; i++ {
-			err = e.writeKey(ctx, keys[i], &infos[i])
-		}
-		after = next
-		if err != nil || next == "" {
+		if err := e.writeKeys(ctx, keys); err != nil || next == "" {
 			return err
 		}
+		after = next
 	}
 }
 
-func (e *export) writeKey(ctx context.Context, key string, info *message.KeyInfo) error {
+func (e *export) writeKeys(ctx context.Context, keys []string) error {
+	infos, err := e.Keys.Infos(ctx, keys)
+	if err != nil {
+		return err
+	}
+	// Most keys have no wake-ups. One read finds that out for all keys, and saves three for each.
+	hasReports, err := e.Wake.HaveReports(ctx, keys)
+	for i := 0; i < len(keys) && err == nil; i++ {
+		err = e.writeKey(ctx, keys[i], &infos[i], hasReports[i])
+	}
+	return err
+}
+
+func (e *export) writeKey(ctx context.Context, key string, info *message.KeyInfo, hasReports bool) error {
 	if info.IsStream {
 		return e.writeStream(ctx, key)
 	}
-	parts := []func(context.Context, string) error{e.writeMessages, e.writeSkips}
-	if _, isRoom := slices.BinarySearch(e.rooms, key); !isRoom {
-		parts = append(parts, e.writeWakeUps)
+	if err := e.writeMessages(ctx, key, info.Last); err != nil || !hasReports {
+		return err
 	}
-	for _, part := range parts {
-		if err := part(ctx, key); err != nil {
-			return err
-		}
+	if err := e.writeSkips(ctx, key); err != nil {
+		return err
 	}
-	return nil
+	if _, isRoom := slices.BinarySearch(e.rooms, key); isRoom {
+		return nil // writeRooms has written the wake-ups.
+	}
+	return e.writeWakeUps(ctx, key)
 }
 
-func (e *export) writeMessages(ctx context.Context, key string) error {
-	for from := int64(0); ; {
+// writeMessages writes the messages of key. It needs no further read once it has reached the ID
+// last, which is 0 if it is unknown.
+func (e *export) writeMessages(ctx context.Context, key string, last int64) error {
+	for from := int64(0); last == 0 || from <= last; {
 		page, err := e.Keys.Range(ctx, key, from, math.MaxInt64, false, pageMessages, pageBytes)
 		if err != nil || len(page) == 0 {
 			return err
@@ -65,6 +76,7 @@ func (e *export) writeMessages(ctx context.Context, key string) error {
 		}
 		from = page[len(page)-1].ID + 1
 	}
+	return nil
 }
 
 func describeMessage(m *message.Message) any {

@@ -28,6 +28,31 @@ func (s *Service) AllReportsFor(ctx context.Context, key, user string) ([]Report
 	return s.findReports(ctx, recordSearch{key: key, users: []string{user}}, math.MaxInt64)
 }
 
+// HaveReports reports for each key whether AllReportsFor or Skips can find anything in it. It makes
+// one call of the store.
+func (s *Service) HaveReports(ctx context.Context, keys []string) ([]bool, error) {
+	var spans []store.Span
+	var keyOfSpan []int
+	for i, key := range keys {
+		for _, span := range notify.ItemsOf(key) {
+			span.Limit = 1
+			spans = append(spans, span)
+			keyOfSpan = append(keyOfSpan, i)
+		}
+	}
+	found, err := s.cfg.Store.ReadItems(ctx, spans)
+	if err != nil {
+		return nil, fmt.Errorf("look for wake-ups: %w", err)
+	}
+	have := make([]bool, len(keys))
+	for i, items := range found {
+		if len(items) > 0 {
+			have[keyOfSpan[i]] = true
+		}
+	}
+	return have, nil
+}
+
 // findReports returns the reports for the only user of search, up to the message ID "to".
 func (s *Service) findReports(ctx context.Context, search recordSearch, to int64) (reports []Report, _ error) {
 	key, user := search.key, search.users[0]
