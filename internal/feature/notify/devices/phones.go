@@ -119,9 +119,9 @@ func (r registry) phonesOf(ctx context.Context, users ...string) (phones []*Devi
 	return phones, err
 }
 
-// putPhone stores p in the place of old, and completes p. If old is nil but the token has just been
-// registered, it returns that rival instead.
-func (r registry) putPhone(ctx context.Context, p, old *Device) (rival *Device, err error) {
+// completePhone completes p, which takes the place of old unless that is nil. It returns the items
+// "u", "i" and "t" of p.
+func (r registry) completePhone(p, old *Device) (owner, index, item store.Item) {
 	now := time.Now()
 	p.Renewed, p.expires, p.Secret = now.UnixMilli(), now.Add(PhoneKeep).Truncate(time.Millisecond), rand.Text()
 	if old != nil {
@@ -132,12 +132,19 @@ func (r registry) putPhone(ctx context.Context, p, old *Device) (rival *Device, 
 		// A renewal keeps the secret, because the answer to this request may get lost.
 		p.Since, p.Secret = old.Since, old.Secret
 	}
-	item, index := p.phoneItem(p.ID.tokenName()), p.phoneItem(p.ID.indexName())
+	item, index = p.phoneItem(p.ID.tokenName()), p.phoneItem(p.ID.indexName())
 	item.Value, _ = json.Marshal(p) // A subscription can always be encoded.
 	if p.isCharged {
 		r.quota.Charge(p.Credential.Payer(), quota.Item(quota.WebPush, "", &item), quota.Item(quota.WebPush, "", &index))
 	}
-	if err := r.items.PutItems(ctx, []store.Item{p.phoneItem("u" + p.ID.Owner()), index}); err != nil {
+	return p.phoneItem("u" + p.ID.Owner()), index, item
+}
+
+// putPhone stores p in the place of old, and completes p. If old is nil but the token has just been
+// registered, it returns that rival instead.
+func (r registry) putPhone(ctx context.Context, p, old *Device) (rival *Device, err error) {
+	owner, index, item := r.completePhone(p, old)
+	if err := r.items.PutItems(ctx, []store.Item{owner, index}); err != nil {
 		return nil, err
 	}
 	if old != nil {

@@ -1,7 +1,6 @@
 package devices
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -59,24 +58,6 @@ func (s *Service) replacePhone(ctx context.Context, p, old *Device) error {
 		return err
 	}
 	return s.cfg.Store.DeleteItems(ctx, []store.Item{old.phoneItem(old.ID.indexName())})
-}
-
-var errTooManyPhones = fmt.Errorf("the user already has %d phones", maxPhones)
-
-// importPhone stores p unless its token is registered, and reports whether it has done so.
-func (s *Service) importPhone(ctx context.Context, p *Device) (bool, error) {
-	if old, err := s.registry.getPhone(ctx, p.ID.Hash()); old != nil || err != nil {
-		return false, err
-	}
-	if others, err := s.registry.phonesOf(ctx, p.Credential.User); len(others) >= maxPhones || err != nil {
-		return false, cmp.Or(err, errTooManyPhones)
-	}
-	if err := s.cfg.RenewEnrolments(ctx, p.Credential.User); err != nil {
-		return false, err
-	}
-	p.IsImported = true
-	rival, err := s.registry.putPhone(ctx, p, nil)
-	return rival == nil && err == nil, err
 }
 
 // RemoveGone removes a device that its service no longer knows, and reports whether it has done so.
