@@ -29,8 +29,12 @@ func spanOf(key, name string) span {
 
 // eachPage passes the jobs of a span to visit, until that returns an error.
 func (s *Service) eachPage(ctx context.Context, names span, visit func([]*job) error) error {
+	return s.eachPageOfSize(ctx, names, batchJobs, visit)
+}
+
+func (s *Service) eachPageOfSize(ctx context.Context, names span, pageJobs int, visit func([]*job) error) error {
 	for {
-		items, err := s.cfg.Items.ListItems(ctx, jobSet, names.from, names.to, batchJobs)
+		items, err := s.cfg.Items.ListItems(ctx, jobSet, names.from, names.to, pageJobs)
 		if err != nil || len(items) == 0 {
 			return err
 		}
@@ -38,7 +42,7 @@ func (s *Service) eachPage(ctx context.Context, names span, visit func([]*job) e
 		if err != nil {
 			return err
 		}
-		if err := visit(jobs); err != nil || len(items) < batchJobs {
+		if err := visit(jobs); err != nil || len(items) < pageJobs {
 			return err
 		}
 		names.from = store.NameAfter(items[len(items)-1].Name)
@@ -50,7 +54,8 @@ func (s *Service) eachPage(ctx context.Context, names span, visit func([]*job) e
 func (s *Service) List(ctx context.Context, key, after string, limit int) (pushes []message.Push, more bool, err error) {
 	names, size := spanOf(key, ""), 0
 	names.from += store.NameAfter(after)
-	err = s.eachPage(ctx, names, func(jobs []*job) error {
+	pageJobs := min(limit, batchJobs-1) + 1 // One further job shows that more follow.
+	err = s.eachPageOfSize(ctx, names, pageJobs, func(jobs []*job) error {
 		ids := make([]string, len(jobs))
 		for i, j := range jobs {
 			ids[i] = string(j.id[:])
