@@ -6,7 +6,7 @@ RUNS  ?= 3
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-.PHONY: bench measure grow bench-peers bench-million bench-release bench-app bench-tls bench-pages bench-render peers-deps
+.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-app bench-tls bench-pages bench-render peers-deps
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
@@ -36,6 +36,9 @@ bench-release: RUNS = 5
 bench-release: build bin/gopush-bench bin/gopush-release bin/peers ## Compare the main loads with the last release, or with RELEASE=COMMIT, and fail if one has become slower (about 3 minutes); ONLY=REGEXP selects loads
 	@echo "Comparing the working tree with $(RELEASE): $$(bin/gopush-release --version)"
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' release bin/gopush-release
+
+bench-width: deps-ci ## Time every command, route and Redis command and the SDKs' main calls beside a floor, and list the worst ratios (about 3 minutes); ONLY=REGEXP selects calls
+	$(GO) test -count=1 -v ./bench/width -run TestWidth -only '$(value ONLY)'
 
 bench-app: build bin/gopush-release bin/appload ## Measure the load of an app with inboxes, beside the last release and a table in PostgreSQL; ARGS selects stores, loads and sizes (see bin/appload -h)
 	bin/appload -gopush bin/gopush-release,bin/gopush $(ARGS)

@@ -29,7 +29,7 @@ import (
 
 var (
 	only    = flag.String("only", "", "time only the calls that match this regular expression")
-	rowTime = flag.Duration("row-time", 300*time.Millisecond, "how long to repeat each call")
+	rowTime = flag.Duration("row-time", 200*time.Millisecond, "how long to repeat each call")
 )
 
 const minRounds = 3

@@ -50,7 +50,7 @@ var (
 		"test/cluster", "test/proof", "test/browser", "test/clients", "test/limits", "test/apps",
 		"test/postgres", "test/docs", "test/contract", "test/node", "test/admin", "test/deploy",
 		"test/redis", "test/compat", "cmd/gopush", "test/access", "test/backends", "test/pusher",
-		"test/links", "test/packages", "bench/cmd/gopush-bench",
+		"test/links", "test/packages", "bench/cmd/gopush-bench", "bench/width",
 	}
 
 	// alone is like withServers, but no other package may run at the same time. The conformance
