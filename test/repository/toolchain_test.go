@@ -32,6 +32,14 @@ func TestMakeBuildsWithTheReleaseTagsOfLaterGo(t *testing.T) {
 	runRecipe(t, "$(GO) build github.com/cockroachdb/swiss")
 }
 
+// Symbols and debug information add 25 MB. Profiles and stack traces need neither.
+func TestMakeBuildsAStrippedBinary(t *testing.T) {
+	t.Parallel()
+	if out := runRecipe(t, "$(MAKE) -n -o bell-if-possible build"); !strings.Contains(out, " -ldflags=-s ") {
+		t.Errorf("make build runs %q, want -ldflags=-s", out)
+	}
+}
+
 func TestMakeWarnsOnceAboutUntestedGo(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[string]int{
