@@ -65,7 +65,7 @@ func (h *Hub) RunSafetyNet(ctx context.Context, countNodes func() int) {
 		// Any key may still get an append of the previous process.
 		scan.neededUntil = time.Now().Add(maxAppendDelay)
 	}
-	for sleep.For(ctx, netInterval) == nil {
+	for sleep.For(ctx, sleep.Aligned(netInterval)) == nil {
 		n.repairOverdue(h)
 
 		nodes := countNodes()

@@ -42,3 +42,26 @@ func TestTicksEndWithTheContextOrTheLoop(t *testing.T) {
 		})
 	}
 }
+
+func TestTicksMoveToFullSecondsWithoutComingLate(t *testing.T) {
+	t.Parallel()
+	for interval, want := range map[time.Duration][]int64{ // milliseconds since a full second
+		time.Second:            {1350, 2100, 3000, 4000},
+		2 * time.Second:        {2350, 4100, 6000, 8000},
+		300 * time.Millisecond: {900, 1200, 1500, 1800},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			time.Sleep(600 * time.Millisecond)
+			var got []int64
+			for now := range sleep.Ticks(t.Context(), interval) {
+				if got = append(got, now.Sub(start).Milliseconds()); len(got) == len(want) {
+					break
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("ticks of %v came at %v, want %v", interval, got, want)
+			}
+		})
+	}
+}

@@ -101,7 +101,10 @@ type Runner struct {
 
 // New returns a Runner. Call Run to start it.
 func New(cfg Config) *Runner {
-	return &Runner{cfg: cfg, poller: &poller{items: cfg.Items, origin: time.Now().Add(-gatherTime)}, added: make(chan struct{}, 1)}
+	// The polls read at full seconds, when the node's other periodic work runs; see sleep.Aligned.
+	now := time.Now()
+	origin := now.Add(-time.Duration(now.Nanosecond()) - gatherTime)
+	return &Runner{cfg: cfg, poller: &poller{items: cfg.Items, origin: origin}, added: make(chan struct{}, 1)}
 }
 
 // Add adds a queue, before or while the runner runs. No two queues may have the same set.

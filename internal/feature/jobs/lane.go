@@ -108,7 +108,7 @@ func (l *lane) standBy(context.Context) time.Duration {
 		l.waiting, l.kept, l.keptBefore = delay{}, delay{}, delay{}
 		l.queue.boundary = l.queue.front
 	})
-	return l.idlePause()
+	return sleep.Aligned(l.idlePause())
 }
 
 // work makes one pass, and returns the pause before the next one.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/base/parallel"
+	"gopush/internal/base/sleep"
 	"gopush/internal/peers"
 	"gopush/internal/store"
 )
@@ -31,7 +32,8 @@ type writer struct {
 	registry   *registry
 	rounds     *rounds
 	removalLog *removalLog
-	isFailing  bool // owned by run
+	isFailing  bool          // owned by run
+	added      chan struct{} // signaled when pending is no longer empty
 
 	mu        sync.Mutex
 	pending   queue
@@ -42,7 +44,7 @@ type writer struct {
 }
 
 func newWriter(cfg *Config, st *stats, r *registry, log *removalLog) *writer {
-	return &writer{cfg: cfg, stats: st, registry: r, removalLog: log, rounds: newRounds()}
+	return &writer{cfg: cfg, stats: st, registry: r, removalLog: log, rounds: newRounds(), added: make(chan struct{}, 1)}
 }
 
 // add queues a position.
@@ -53,6 +55,9 @@ func (w *writer) add(at slot, p position, why reason) {
 }
 
 func (w *writer) addLocked(u update) {
+	if len(w.pending.updates) == 0 {
+		sleep.Signal(w.added)
+	}
 	if !w.pending.add(u, w.isChecked(&u, w.cfg.Now())) {
 		w.stats.dropped.Add(1)
 	}
@@ -119,15 +124,21 @@ func (w *writer) flush(ctx context.Context) error {
 
 // run writes the queued positions until ctx ends, and then once more.
 func (w *writer) run(ctx context.Context) {
-	ticker := time.NewTicker(writeInterval)
-	defer ticker.Stop()
-	for isLast := false; !isLast; {
+	var due <-chan time.Time // nil while there is nothing to do, so that an idle node stays asleep
+	for isLast, start := false, time.Now(); !isLast; {
+		hasWork := w.unwritten() > 0 || len(w.late) > 0 || w.isFailing
+		if due == nil && hasWork {
+			due = time.After(writeInterval - time.Since(start)%writeInterval)
+		}
 		wanted := w.rounds.wanted
 		if w.isFailing {
-			wanted = nil // Retry only on the ticker, however many callers are waiting.
+			wanted = nil // Retry only when it is due, however many callers are waiting.
 		}
 		select {
-		case <-ticker.C:
+		case <-w.added:
+			continue
+		case <-due:
+			due = nil
 		case <-wanted:
 		case <-ctx.Done():
 			isLast = true

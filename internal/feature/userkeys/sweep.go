@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"gopush/internal/base/sleep"
 	"gopush/internal/feature/events"
 	"gopush/internal/peers"
 	"gopush/internal/store"
@@ -28,7 +29,7 @@ type sweeper struct {
 func (s *sweeper) run(ctx context.Context) {
 	peers.Lead(ctx, s.index.cfg.Nodes, events.Key, peers.Duty{Work: s.work, StandBy: func(context.Context) time.Duration {
 		*s = sweeper{index: s.index}
-		return tick
+		return sleep.Aligned(tick)
 	}})
 }
 
@@ -37,11 +38,11 @@ func (s *sweeper) work(ctx context.Context) (pause time.Duration) {
 	var err error
 	switch {
 	case !s.index.scanner.mayHaveEntries():
-		return tick
+		return sleep.Aligned(tick)
 	case s.lastEnded.IsZero():
 		err = s.load(ctx)
 	case cfg.Now().Sub(s.lastEnded).Abs() < max(cfg.SweepInterval(), tick):
-		return tick
+		return sleep.Aligned(tick)
 	default:
 		err = s.sweepPage(ctx)
 	}

@@ -22,7 +22,7 @@ const (
 // saveLastSeen regularly saves when users were last seen, until ctx ends, and then once more.
 func (s *Service) saveLastSeen(ctx context.Context) {
 	heartbeat, renewed := time.Time{}, time.Now()
-	for sleep.For(ctx, saveInterval) == nil {
+	for sleep.For(ctx, sleep.Aligned(saveInterval)) == nil {
 		offline, _ := s.lastSeen.save(ctx) // The error has been logged and counted.
 		s.announceLeft(ctx, offline)
 		keep := s.cfg.LastSeenKeep()
