@@ -109,18 +109,13 @@ type keyActivity struct {
 
 // answerLocal answers a nodeKeyQuery for this node.
 func (d *keyDirectory) answerLocal(_ context.Context, q nodeKeyQuery) (activity []keyActivity, err error) {
-	busiest := d.hub.Busiest(math.MaxInt)
 	switch {
 	case len(q.Keys) > 0:
-		rates := make(map[string]float64, len(busiest))
-		for _, k := range busiest {
-			rates[k.Key] = k.Rate
-		}
 		for _, key := range q.Keys {
-			activity = append(activity, keyActivity{Key: key, Subscribers: d.hub.LocalSubscribers(key), Pushes: rates[key]})
+			activity = append(activity, keyActivity{Key: key, Subscribers: d.hub.LocalSubscribers(key), Pushes: d.hub.PushRate(key)})
 		}
 	case q.Busiest:
-		for _, k := range busiest {
+		for _, k := range d.hub.Busiest(math.MaxInt) {
 			if strings.HasPrefix(k.Key, q.Prefix) {
 				activity = append(activity, keyActivity{Key: k.Key, Pushes: k.Rate})
 			}

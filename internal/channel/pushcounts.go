@@ -80,13 +80,8 @@ type BusyKey struct {
 // Busiest returns the keys with the highest push rates, in descending order of rate. The argument
 // "limit" is the maximum number of keys to return. The hub tracks about 2,000 keys.
 func (h *Hub) Busiest(limit int) (all []BusyKey) {
-	// Convert counts to rates. Counts are halved every busyHalfLife. With a steady rate of r pushes
-	// per second, a count thus settles at 2*r*busyHalfLife just before a halving, and
-	// r*busyHalfLife just after it. It then grows by r per second. So the rate is the count divided
-	// by the sum of busyHalfLife and the time since the last halving.
 	now := h.clock.now()
-	since := time.Duration(now.UnixNano()) % busyHalfLife
-	perPush := 1 / (onePush * (busyHalfLife + since).Seconds())
+	perPush := ratePerCount(now)
 	for i := range h.table.buckets {
 		b := &h.table.buckets[i]
 		b.mu.Lock()
@@ -100,4 +95,28 @@ func (h *Hub) Busiest(limit int) (all []BusyKey) {
 	}
 	slices.SortFunc(all, func(a, b BusyKey) int { return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(a.Key, b.Key)) })
 	return all[:min(len(all), limit)]
+}
+
+// PushRate returns the rate that Busiest reports for key, or 0 if the hub does not track the key.
+func (h *Hub) PushRate(key string) float64 {
+	now := h.clock.now()
+	b := h.table.lock(key).bucket
+	defer b.mu.Unlock()
+	b.pushCounts.decay(now)
+	at := slices.Index(b.pushCounts.keys[:], key)
+	if at < 0 {
+		return 0
+	}
+	return float64(b.pushCounts.pushes[at]) * ratePerCount(now)
+}
+
+// ratePerCount returns the factor that converts a count to pushes per second.
+//
+// Counts are halved every busyHalfLife. With a steady rate of r pushes per second, a count thus
+// settles at 2*r*busyHalfLife just before a halving, and r*busyHalfLife just after it. It then
+// grows by r per second. So the rate is the count divided by the sum of busyHalfLife and the time
+// since the last halving.
+func ratePerCount(now time.Time) float64 {
+	since := time.Duration(now.UnixNano()) % busyHalfLife
+	return 1 / (onePush * (busyHalfLife + since).Seconds())
 }
