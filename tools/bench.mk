@@ -37,8 +37,7 @@ bench-release: build bin/gopush-bench bin/gopush-release bin/peers ## Compare th
 	@echo "Comparing the working tree with $(RELEASE): $$(bin/gopush-release --version)"
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' release bin/gopush-release
 
-bench-width: deps-ci ## Time every command, route and Redis command and the SDKs' main calls beside a floor, and list the worst ratios (about 3 minutes); ONLY=REGEXP selects calls
-	@sh sdk/python/tasks.sh deps
+bench-width: deps-ci ## Time every command, route and Redis command and the SDKs' main calls beside a floor, and list the worst ratios (about 2 minutes); ONLY=REGEXP selects calls
 	TESTENV=release $(GO) test -count=1 -v ./bench/width -run TestWidth -only '$(value ONLY)'
 
 bench-app: build bin/gopush-release bin/appload ## Measure the load of an app with inboxes, beside the last release and a table in PostgreSQL; ARGS selects stores, loads and sizes (see bin/appload -h)
