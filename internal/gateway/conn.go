@@ -80,7 +80,8 @@ const (
 	mayHandOver // the connection may be handed over to net/http at its next request
 	listensOnly // the client sends only heartbeats, or nothing
 
-	isBinary // messages are sent as binary frames
+	isBinary    // messages are sent as binary frames
+	gotMessages // a message has been queued for the client; see Connection.Sent
 
 	// framing combines the flags that affect how messages are framed. They must be above the low 8
 	// bits, because the type variant stores the number of an encoding in those bits.

@@ -33,6 +33,7 @@ type Connection struct {
 	Keys          []string  // the first few keys and patterns that the client subscribes to
 	Subscriptions int       // total number of subscriptions
 	Bytes         int       // memory used by output that waits for the client to read
+	MaxBytes      int       // the limit of Bytes
 	Messages      int       // pending messages, not counting those of a catch-up
 	// Sent is the ID of the newest message, of any key, that is known to be written to the socket.
 	// It is 0 if there is none.
@@ -57,6 +58,7 @@ func (p Place) Compare(q Place) int {
 
 // Search says which connections to find. It finds none if Limit is below 1.
 type Search struct {
+	Number   uint64       // only the connection with this Place.Number, with all its keys; 0 matches any
 	Key      string       // only connections that subscribe to this key; "" matches any
 	User     string       // only connections of this user; "" matches any
 	Name     string       // only connections whose user's name contains this text; "" matches any
@@ -117,7 +119,7 @@ func (g *Gateway) Disconnect(ctx context.Context, number uint64) (keys []string,
 			keys <- nil
 			return
 		}
-		keys <- l.inspector.firstKeys(l, c)
+		keys <- l.inspector.firstKeys(l, c, maxKeysFound)
 		l.disconnect(c, Kicked, 0)
 	})
 	if !ok {

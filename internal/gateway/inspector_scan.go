@@ -21,7 +21,7 @@ const (
 	scanStep        = 32 // number of connections that are visited between two readings of the clock
 	maxSearches     = 64 // different searches per scan; further callers get ErrBusy
 
-	maxKeysFound = 3 // maximum length of Connection.Keys
+	maxKeysFound = 3 // maximum length of Connection.Keys, unless Search.Number is set
 )
 
 // scans is the shared part that runs one scan at a time. The caller that starts a scan runs it for
@@ -214,6 +214,9 @@ func (p *loopScan) consider(l *loop, index uint32) {
 // consider adds c to the best matches if it qualifies.
 func (r *scanResult) consider(l *loop, c *conn, loopIndex int) {
 	place := Place{r.rank(l, c), numberOf(loopIndex, c.id)}
+	if r.Number != 0 && r.Number != place.Number {
+		return
+	}
 	if place.Compare(r.After) <= 0 || place.Compare(r.last) >= 0 || !l.inspector.matches(l, c, r.Search) {
 		return
 	}
@@ -280,6 +283,9 @@ func (p *loopScan) describe(l *loop) bool {
 				continue
 			}
 			found := p.connection(l, c, place)
+			if r.Number != 0 {
+				found.Keys = l.inspector.firstKeys(l, c, found.Subscriptions)
+			}
 			if r.Key != "" && c.reportFlags&isWatching == 0 {
 				found.Record = l.inspector.currentRecord(l, c, r.Key)
 			}
@@ -290,12 +296,12 @@ func (p *loopScan) describe(l *loop) bool {
 	return false
 }
 
-// firstKeys returns the first keys and patterns that c subscribes to, never nil.
-func (ins *inspector) firstKeys(l *loop, c *conn) []string {
+// firstKeys returns up to limit keys and patterns that c subscribes to, never nil.
+func (ins *inspector) firstKeys(l *loop, c *conn, limit int) []string {
 	keys := []string{}
 	for s := range c.subscriptions() {
 		keys = append(keys, l.subs.NameOf(s.ref).name)
-		if len(keys) == maxKeysFound {
+		if len(keys) == limit {
 			break
 		}
 	}
@@ -307,7 +313,11 @@ func (p *loopScan) connection(l *loop, c *conn, at Place) Connection {
 	found := Connection{
 		Place: at, User: l.users.Of(c), Address: l.peers.AddrText(l, c), Protocol: l.inspector.protocolName(l, c), TLS: p.listeners[c.listener].tls != nil,
 		Connected: l.start.Add(time.Duration(c.connectedAt) * tick), Subscriptions: c.numSubscriptions(),
-		Bytes: c.out.memory(), Messages: messages, Keys: l.inspector.firstKeys(l, c), UserName: Session{l, c}.Identity().Name(),
+		Bytes: c.out.memory(), Messages: messages, Keys: l.inspector.firstKeys(l, c, maxKeysFound), UserName: Session{l, c}.Identity().Name(),
+		MaxBytes: l.g.limits.Load().MaxPendingBytes,
+	}
+	if c.flags&gotMessages == 0 {
+		return found // The subscriptions only know where they have begun.
 	}
 	if c.out != nil && len(c.out.chunks) > 0 {
 		found.Sent = c.out.chunks[0].after

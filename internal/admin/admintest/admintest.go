@@ -127,7 +127,7 @@ func (s fakeCluster) connections(r *http.Request) (any, error) {
 	for i := range intParameter(r, "limit", 100) {
 		c := admin.Connection{
 			ID: fmt.Sprintf("n3-%d", i), Node: "n3", Address: fmt.Sprintf("203.0.113.%d:%d", i%250+1, 40000+7*i), Protocol: records.Protocols()[i%6], TLS: i%3 > 0, Connected: s.ago(time.Duration(i*i+1) * time.Minute),
-			Keys: []string{fmt.Sprintf("user-%d", 3071+977*i)}, Subscriptions: 1, QueuedBytes: max(0, 1048576-30000*i), QueuedMessages: max(0, 913-26*i), SentUpTo: s.id(time.Duration(i) * 19 * time.Second),
+			Keys: []string{fmt.Sprintf("user-%d", 3071+977*i)}, Subscriptions: 1, QueuedBytes: max(0, 1048576-30000*i), QueuedMaxBytes: 1 << 20, QueuedMessages: max(0, 913-26*i), SentUpTo: s.id(time.Duration(i) * 19 * time.Second),
 		}
 		if i == 3 {
 			c.Keys, c.Subscriptions = []string{MarkupKey, "room-7", "room-8"}, 42
