@@ -19,7 +19,7 @@ type auditReader struct {
 
 func newAuditReader(cfg *Config) *auditReader {
 	return &auditReader{peers.NewQuestion(cfg.Nodes, "audit", func(_ context.Context, q auditQuery) ([]auditlog.Entry, error) {
-		return cfg.Journal.Find(q.Key, q.After, q.Limit)
+		return cfg.Journal.Find(q.Key, q.User, q.After, q.Limit)
 	})}
 }
 
@@ -37,12 +37,13 @@ type AuditPage struct {
 // auditQuery holds the arguments of auditlog.Journal.Find for a request to a node.
 type auditQuery struct {
 	Key   string `json:"key,omitempty"`
+	User  string `json:"user,omitempty"`
 	After string `json:"after,omitempty"`
 	Limit int    `json:"limit"`
 }
 
 func (a *auditReader) serveList(r *http.Request) (any, error) {
-	q, err := web.ParseQuery(r, "key", "limit", "after")
+	q, err := web.ParseQuery(r, "key", "user", "limit", "after")
 	if err != nil {
 		return nil, err
 	}
@@ -50,13 +51,16 @@ func (a *auditReader) serveList(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	entries, missing, err := a.find(r.Context(), auditQuery{Key: q.Get("key"), After: q.Get("after"), Limit: limit + 1})
+	entries, missing, err := a.find(r.Context(), auditQuery{Key: q.Get("key"), User: q.Get("user"), After: q.Get("after"), Limit: limit + 1})
 	if errors.Is(err, auditlog.ErrID) {
 		return nil, errBadCursor
 	}
 	page := AuditPage{Entries: orEmpty(entries), Missing: orEmpty(missing)}
 	if len(entries) > limit {
 		page.Entries, page.Next = entries[:limit], entries[limit-1].ID
+	}
+	if user := q.Get("user"); user != "" { // Nodes of version 0.12.0 ignore auditQuery.User.
+		page.Entries = slices.DeleteFunc(page.Entries, func(e auditlog.Entry) bool { return e.User != user })
 	}
 	return page, err
 }

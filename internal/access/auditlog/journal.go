@@ -169,7 +169,7 @@ func (j *Journal) appendToFile(lines []byte) error {
 // rotate replaces previousFile by the entries in memory, and then removes currentFile.
 func (j *Journal) rotate(root *os.Root) error {
 	const temporaryFile = previousFile + ".tmp"
-	kept, _ := j.Find("", "", maxEntries) // Only an ID can be malformed.
+	kept, _ := j.Find("", "", "", maxEntries) // Only an ID can be malformed.
 	file, err := root.OpenFile(temporaryFile, os.O_TRUNC|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -195,10 +195,10 @@ func (j *Journal) rotate(root *os.Root) error {
 // ErrID is returned by Find for a malformed entry ID.
 var ErrID = errors.New("this is not the ID of an entry")
 
-// Find returns at most limit entries, newest first. If key is not empty, it returns only entries
-// about that key. If after is not empty, it returns only entries that follow the entry with that
-// ID. That entry may belong to another node, or may no longer exist.
-func (j *Journal) Find(key, after string, limit int) (found []Entry, err error) {
+// Find returns at most limit entries, newest first. If key or user is not empty, it returns only
+// entries about that key or user. If after is not empty, it returns only entries that follow the
+// entry with that ID. That entry may belong to another node, or may no longer exist.
+func (j *Journal) Find(key, user, after string, limit int) (found []Entry, err error) {
 	last, ok := parseID(after)
 	if !ok && after != "" {
 		return nil, ErrID
@@ -206,6 +206,7 @@ func (j *Journal) Find(key, after string, limit int) (found []Entry, err error) 
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.entries.find(limit, func(e *Entry) bool {
-		return (after == "" || last.Compare(e) < 0) && (key == "" || slices.Contains(e.Keys, key))
+		matches := (key == "" || slices.Contains(e.Keys, key)) && (user == "" || e.User == user)
+		return matches && (after == "" || last.Compare(e) < 0)
 	}), nil
 }
