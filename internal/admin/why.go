@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -96,7 +97,7 @@ type Outcome struct {
 }
 
 func (e *explainer) serveWhy(r *http.Request) (any, error) {
-	q, err := web.ParseQuery(r, "key", "id", "user", "limit")
+	q, err := web.ParseQuery(r, "key", "id", "user", "limit", "before")
 	if err != nil {
 		return nil, err
 	}
@@ -108,8 +109,14 @@ func (e *explainer) serveWhy(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	page := outcomePage{limit: limit, before: math.MaxInt64}
+	if q.Has("before") {
+		if page.before, err = message.ParseID(q.Get("before")); err != nil || q.Has("id") {
+			return nil, web.BadParameter("before is a message ID, such as 1797964219429-7236, and cannot be combined with id")
+		}
+	}
 	if !q.Has("id") {
-		return e.listOutcomes(r.Context(), key, q.Get("user"), limit)
+		return e.listOutcomes(r.Context(), key, q.Get("user"), page)
 	}
 	id, err := message.ParseID(q.Get("id"))
 	if err != nil {
@@ -174,18 +181,24 @@ func containsMessage(stored []why.Message, id int64) bool {
 	return slices.ContainsFunc(stored, func(m why.Message) bool { return m.ID == id })
 }
 
-// listOutcomes returns the outcomes of the newest messages of key, newest first.
-func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit int) (list Outcomes, err error) {
-	f, ids, err := e.collectListFacts(ctx, key, user, limit)
+// outcomePage selects the newest messages whose IDs are below before.
+type outcomePage struct {
+	limit  int
+	before int64 // math.MaxInt64 for the first page
+}
+
+// listOutcomes returns the outcomes of a page of the messages of key, newest first.
+func (e *explainer) listOutcomes(ctx context.Context, key, user string, page outcomePage) (list Outcomes, err error) {
+	f, ids, err := e.collectListFacts(ctx, key, user, page)
 	if err != nil {
 		return list, err
 	}
 
 	list = Outcomes{Key: key, Note: f.Policy.Note(), Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
-	if list.Scheduled, list.MoreScheduled, err = e.listScheduled(ctx, key, limit); err != nil {
+	if list.Scheduled, list.MoreScheduled, err = e.listScheduled(ctx, key, page.limit); err != nil {
 		return list, err
 	}
-	if list.Cancelled, err = e.listCancelled(ctx, key, limit); err != nil {
+	if list.Cancelled, err = e.listCancelled(ctx, key, page.limit); err != nil {
 		return list, err
 	}
 	if f.IsStream {
@@ -212,26 +225,27 @@ func (e *explainer) listOutcomes(ctx context.Context, key, user string, limit in
 	return list, err
 }
 
-// collectListFacts collects the facts about the newest messages of key, including those that are
+// collectListFacts collects the facts about a page of the messages of key, including those that are
 // known to be gone. It also returns their IDs in ascending order.
-func (e *explainer) collectListFacts(ctx context.Context, key, user string, limit int) (f *why.Facts, ids []int64, err error) {
+func (e *explainer) collectListFacts(ctx context.Context, key, user string, page outcomePage) (f *why.Facts, ids []int64, err error) {
 	if f, err = e.collectStoreFacts(ctx, key, user); err != nil {
 		return nil, nil, err
 	}
-	stored, err := e.readNewest(ctx, key, limit)
+	stored, later, err := e.readPage(ctx, key, page)
 	if err != nil {
 		return nil, nil, err
 	}
 	f.Stored = convertMessages(stored, nil)
 	if !f.IsStream { // The messages of a stream end together, which its note says.
-		if ids, err = e.listGone(ctx, f, namedIDs(f), limit); err != nil {
+		named := slices.DeleteFunc(namedIDs(f), func(id int64) bool { return id >= page.before })
+		if ids, err = e.listGone(ctx, f, named, page.limit); err != nil {
 			return nil, nil, err
 		}
 	}
 	ids = append(ids, f.StoredIDs()...)
 	slices.Sort(ids)
 
-	if err := e.addDeliveryFacts(ctx, f, subject{user, stored, ids}); err != nil || len(ids) == 0 {
+	if err := e.addDeliveryFacts(ctx, f, subject{user, slices.Concat(stored, later), ids}); err != nil || len(ids) == 0 {
 		return f, nil, err
 	}
 	return f, ids, e.addNotifications(ctx, f, user, ids[0], ids[len(ids)-1])
