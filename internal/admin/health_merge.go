@@ -47,7 +47,7 @@ type nodeProblem struct {
 // collectProblems returns the problems of all nodes, the most important first.
 func collectProblems(a clusterReports) []Problem {
 	found, down := clockProblems(a.wrongClocks), downNodes(a.reports)
-	found = slices.Concat(found, listProblems(a), keptOutProblems(a.reports))
+	found = slices.Concat(found, listProblems(a), keptOutProblems(a.reports), drainProblems(a.reports))
 	for name, since := range down {
 		found = append(found, nodeProblem{downProblem(name, since, a.reports), name})
 	}
@@ -75,6 +75,15 @@ func collectProblems(a clusterReports) []Problem {
 		all[i] = Problem{Code: p.Code, Level: p.Level, Node: p.node, Since: p.Since.UTC().Truncate(time.Second), Text: p.TextFor(cmp.Or(p.node, sharedProblemSubjects()[p.Code])), Advice: p.Do}
 	}
 	return all
+}
+
+// drainProblems returns a problem if every reporting node is draining or drained.
+func drainProblems(reports []nodeReport) []nodeProblem {
+	if len(reports) == 0 || slices.ContainsFunc(reports, func(r nodeReport) bool { return r.DrainBegan.IsZero() }) {
+		return nil
+	}
+	last := slices.MaxFunc(reports, func(a, b nodeReport) int { return a.DrainBegan.Compare(b.DrainBegan) })
+	return []nodeProblem{{health.AllDrained(last.DrainBegan), ""}}
 }
 
 // sharedProblemSubjects returns a map with an entry for each problem code that concerns a service

@@ -45,6 +45,8 @@ type nodeReport struct {
 	Clock   time.Time              `json:"clock"` // the node's clock when it answered
 	List    listReport             `json:"list,omitzero"`
 	Space   *Space                 `json:"space,omitempty"`
+	// DrainBegan is zero unless the node is draining or drained.
+	DrainBegan time.Time `json:"drain_began,omitzero"`
 }
 
 // reporter creates the reports of a node. It is not safe for concurrent use.
@@ -105,7 +107,11 @@ func (o *reporter) report(now time.Time, t *health.Totals) nodeReport {
 	s.P50, s.P99 = o.percentiles(now, t.Latencies)
 	o.lastTime, o.lastTotals, o.lastCPU = now, *t, cpu
 	problems := append(o.detector.Check(now), o.cfg.Monitor.Risks()...)
-	return nodeReport{Node: s, Dependencies: o.cfg.Monitor.Dependencies(), Space: o.cfg.Monitor.Space(), Problems: problems}
+	r := nodeReport{Node: s, Dependencies: o.cfg.Monitor.Dependencies(), Space: o.cfg.Monitor.Space(), Problems: problems}
+	if s.State == "draining" || s.State == "drained" {
+		r.DrainBegan = now.Add(-time.Duration(o.cfg.Drain.Status().Seconds * float64(time.Second)))
+	}
+	return r
 }
 
 // roundToTenth rounds v to one decimal place, to keep JSON responses short.

@@ -88,6 +88,15 @@ func Down(since time.Time) Problem {
 // used once the other nodes have taken over all keys of the unreachable node.
 const DownAndReplacedText = "{node} does not answer. The other nodes have taken over its keys, and its clients reconnect to them."
 
+// AllDrained returns the problem for an installation whose nodes are all draining or drained. It has
+// no Prometheus alert, because it arises only when an operator drains or stops the nodes.
+func AllDrained(since time.Time) Problem {
+	return Problem{
+		"all_drained", Critical, since, "No node is ready for clients. Every node that responds is draining or drained.",
+		"Cancel a drain, or start a node.",
+	}
+}
+
 // ClockWrong returns the problem for a node whose clock differs from those of the other nodes. It
 // can be detected only by comparing nodes.
 func ClockWrong(since time.Time, offset time.Duration) Problem {
@@ -167,7 +176,7 @@ func NoStatus(since time.Time) Problem {
 func Compare(a, b Problem) int {
 	// The order of the codes is their order of importance. "down" comes second, after
 	// "store_unhealthy", because a failed store is worse: no message can be stored at all.
-	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down", "store_damaged"), "clock_wrong", "restart_needed", "risky_setting", "proxy_headers_differ", "store_restricted", "redis_wastes_memory")
+	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down", "all_drained", "store_damaged"), "clock_wrong", "restart_needed", "risky_setting", "proxy_headers_differ", "store_restricted", "redis_wastes_memory")
 	return cmp.Or(
 		cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level)),
 		cmp.Compare(slices.Index(codes, a.Code), slices.Index(codes, b.Code)),
