@@ -71,6 +71,16 @@ func (h *AdminHandler) ServeConsole(s ConsoleSettings) {
 	})))
 }
 
+// unstuffDots returns the key or user that a segment of the path of r stands for. Browsers cannot
+// send the segments "." and "..", even if they are percent-encoded. So the console adds two dots to
+// every name that has only dots.
+func unstuffDots(r *http.Request, segment string) string {
+	if len(segment) > 2 && strings.Trim(segment, ".") == "" && r.Header.Get("Gopush-Console") != "" {
+		return segment[2:]
+	}
+	return segment
+}
+
 // consoleIndexHandler serves index.html with the settings.
 func consoleIndexHandler(text string, s ConsoleSettings) http.Handler {
 	auth := "none"
