@@ -940,6 +940,10 @@ paths:
       tags: [operators]
       summary: List open connections
       parameters:
+        - name: id
+          in: query
+          description: Only the connection with this ID, which is then listed with all its keys
+          schema: {type: string}
         - name: key
           in: query
           description: Only the subscribers of this key
@@ -1106,6 +1110,10 @@ paths:
           in: query
           description: The ID of the message
           schema: {type: string}
+        - name: before
+          in: query
+          description: Without id, list only the messages before this ID
+          schema: {type: string}
         - $ref: "#/components/parameters/onlyUser"
         - $ref: "#/components/parameters/limit"
       responses:
@@ -1149,6 +1157,7 @@ paths:
           in: query
           description: Only actions on this key
           schema: {type: string}
+        - $ref: "#/components/parameters/onlyUser"
         - $ref: "#/components/parameters/limit"
         - $ref: "#/components/parameters/after"
       responses:
@@ -1937,6 +1946,12 @@ components:
             Nodes before version 0.10.0 omit it.
           type: string
           pattern: ^\d+-\d+$
+        expire:
+          description: >-
+            How many seconds a message is stored if its push does not say so; 0 if it is not stored.
+            Nodes before version 0.13.0 omit it.
+          type: number
+          format: double
         warning:
           description: Present if the key seems to have lost the ID of its user in the URL
           type: string
@@ -2664,6 +2679,7 @@ components:
         keys: {type: array, items: {type: string}}
         subscriptions: {type: integer}
         queued_bytes: {type: integer, format: int64}
+        queued_max_bytes: {type: integer, format: int64}
         queued_messages: {type: integer}
         sent_up_to: {$ref: "#/components/schemas/MessageID"}
     PastConnections:

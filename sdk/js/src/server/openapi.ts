@@ -1123,6 +1123,11 @@ export interface components {
             last?: components["schemas"]["MessageID"];
             /** @description The ID after which a page subscribes so that it misses nothing. Request it before you read the page's data. Unlike last, it exists for a key without messages, and stays usable after a loss in the store. Nodes before version 0.10.0 omit it. */
             position?: string;
+            /**
+             * Format: double
+             * @description How many seconds a message is stored if its push does not say so; 0 if it is not stored. Nodes before version 0.13.0 omit it.
+             */
+            expire?: number;
             /** @description Present if the key seems to have lost the ID of its user in the URL */
             warning?: string;
         };
@@ -1702,6 +1707,8 @@ export interface components {
             subscriptions: number;
             /** Format: int64 */
             queued_bytes: number;
+            /** Format: int64 */
+            queued_max_bytes?: number;
             queued_messages: number;
             sent_up_to?: components["schemas"]["MessageID"];
         };
@@ -3291,6 +3298,8 @@ export interface operations {
     listConnections: {
         parameters: {
             query?: {
+                /** @description Only the connection with this ID, which is then listed with all its keys */
+                id?: string;
                 /** @description Only the subscribers of this key */
                 key?: string;
                 /** @description Limits the request to this user */
@@ -3464,6 +3473,8 @@ export interface operations {
                 key: string;
                 /** @description The ID of the message */
                 id?: string;
+                /** @description Without id, list only the messages before this ID */
+                before?: string;
                 /** @description Limits the request to this user */
                 user?: components["parameters"]["onlyUser"];
                 /** @description The size of a page. The default is 100. */
@@ -3523,6 +3534,8 @@ export interface operations {
             query?: {
                 /** @description Only actions on this key */
                 key?: string;
+                /** @description Limits the request to this user */
+                user?: components["parameters"]["onlyUser"];
                 /** @description The size of a page. The default is 100. */
                 limit?: components["parameters"]["limit"];
                 /** @description The value of next in the previous page */

@@ -207,6 +207,7 @@ class _KeyInfo(TypedDict):
 class KeyInfo(_KeyInfo, total=False):
     last: str
     position: str
+    expire: float
     warning: str
 
 
@@ -429,6 +430,7 @@ class _Connection(TypedDict):
 class Connection(_Connection, total=False):
     user_name: str
     speaks: str
+    queued_max_bytes: int
     sent_up_to: str
 
 
