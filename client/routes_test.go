@@ -98,7 +98,7 @@ func (c calls) messages() {
 	reversed := list(client.Range{After: ids[0], Reverse: true})
 	slices.Reverse(reversed)
 	equal(t, "messages in reverse", reversed, ids[1:])
-	equal(t, "KeyInfo", must(c.KeyInfo(ctx, "a/b")), client.KeyInfo{Key: "a/b", Stored: 230, Last: ids[229], Position: ids[229]})
+	equal(t, "KeyInfo", must(c.KeyInfo(ctx, "a/b")), client.KeyInfo{Key: "a/b", Stored: 230, Last: ids[229], Position: ids[229], Expire: 7 * 24 * 3600})
 	equal(t, "Position of an empty key is set", must(c.KeyInfo(ctx, "empty")).Position != "", true)
 	equal(t, "DeleteMessages without IDs", must(c.DeleteMessages(ctx, "a/b")), 0)
 	_, err := c.DeleteMessages(ctx, "a/b", "")
