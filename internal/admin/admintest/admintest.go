@@ -241,8 +241,8 @@ func (s fakeCluster) pastConnections(*http.Request) (any, error) {
 
 func (s fakeCluster) audit(*http.Request) (any, error) {
 	return admin.AuditPage{Missing: []string{}, Entries: []auditlog.Entry{
-		{Time: s.ago(2 * time.Minute), Node: "n1", By: "support", Address: "10.0.9.14:4711", Action: "revoke tokens", Keys: []string{"user-3310"}, Reason: "lost phone", Result: json.RawMessage(`{"revoked":1,"closed":1}`)},
-		{Time: s.ago(11 * time.Minute), Node: "n3", By: "ops", Address: "10.0.9.2:5151", Action: "disconnect clients", Keys: []string{MarkupKey}, Reason: MarkupKey, Result: json.RawMessage(`{"closed":230}`)},
-		{Time: s.ago(26 * time.Hour), Node: "n2", By: "backend", Address: "10.0.2.20:9", Action: "delete messages", Keys: []string{"a", "b", "c"}, More: 14, Result: json.RawMessage(`{"deleted":14}`)},
+		{ID: "3", Time: s.ago(2 * time.Minute), Node: "n1", By: "support", Address: "10.0.9.14:4711", Action: "revoke tokens", Keys: []string{"user-3310"}, Reason: "lost phone", Result: json.RawMessage(`{"revoked":1,"closed":1}`)},
+		{ID: "2", Time: s.ago(11 * time.Minute), Node: "n3", By: "ops", Address: "10.0.9.2:5151", Action: "disconnect clients", Keys: []string{MarkupKey}, Reason: MarkupKey, Result: json.RawMessage(`{"closed":230}`)},
+		{ID: "1", Time: s.ago(26 * time.Hour), Node: "n2", By: "backend", Address: "10.0.2.20:9", Action: "delete messages", Keys: []string{"a", "b", "c"}, More: 14, Result: json.RawMessage(`{"deleted":14}`)},
 	}}, nil
 }

@@ -23,8 +23,8 @@ func (s fakeCluster) receipts(*http.Request) (any, error) {
 
 func (s fakeCluster) webPush(*http.Request) (any, error) {
 	return row{"subscriptions": []row{
-		{"user": "alice", "service": "fcm.googleapis.com", "renewed": s.ago(time.Hour), "expires": s.ago(-29 * 24 * time.Hour)},
-		{"user": MarkupKey, "service": "updates.push.services.mozilla.com", "renewed": s.ago(72 * time.Hour), "expires": s.ago(-27 * 24 * time.Hour)},
+		{"id": "1", "user": "alice", "service": "fcm.googleapis.com", "renewed": s.ago(time.Hour), "expires": s.ago(-29 * 24 * time.Hour)},
+		{"id": "2", "user": MarkupKey, "service": "updates.push.services.mozilla.com", "renewed": s.ago(72 * time.Hour), "expires": s.ago(-27 * 24 * time.Hour)},
 	}}, nil
 }
 

@@ -18,6 +18,13 @@ export const lacksKey = error => error?.code === "api_key_missing" || error?.cod
 // Unreachable says that the node has not answered at all.
 export class Unreachable extends Error {}
 
+// describeFailure says what became of an action that has failed with error.
+export const describeFailure = error => `${error.mayBeDone ? "Not known whether it was done" : "Not done"}: ${error.message}.`;
+
+// parseJSON is like JSON.parse, but JSON.stringify gets back the digits of numbers that JavaScript would change, such as large IDs.
+export const parseJSON = text => JSON.parse(text, (_, value, context) =>
+  value && typeof value === "number" && context && context.source !== String(value) ? JSON.rawJSON(context.source) : value);
+
 // The API key stays in this tab: it is no cookie, so no other page can use it.
 const stored = `gopush-api-key ${base}`; // a host may have the consoles of several clusters
 export const apiKey = () => sessionStorage.getItem(stored);
@@ -38,24 +45,28 @@ const lists = ["problems", "nodes", "needs", "missing", "connections", "keys", "
 
 const patience = 10_000; // ms that an answer may take
 
+// toUnreachable returns the error for a request that has ended without a whole response, unless the page has cancelled it.
+const toUnreachable = (error, signal) => signal?.aborted && signal.reason?.name !== "TimeoutError" ? error : new Unreachable("the node does not respond", {cause: error});
+
+const readText = (answer, signal) => answer.text().catch(error => { throw toUnreachable(error, signal); });
+
 async function send(method, path, {query, body, signal, headers} = {}) {
   const given = Object.entries(query ?? {}).filter(([, value]) => value !== "" && value !== undefined && value !== null && value !== false);
-  const secret = apiKey();
+  const secret = String.fromCharCode(...new TextEncoder().encode(apiKey() ?? "")); // fetch takes a header as bytes
   let answer;
   try {
     // A proxy in front of the node may need its cookies and the header Authorization.
     answer = await fetch(base + path + (given.length ? "?" + new URLSearchParams(given) : ""),
       {method, body, signal, headers: {...headers, "Gopush-Console": "1", ...(secret ? {"X-API-Key": secret} : {})}, credentials: "same-origin", redirect: "manual", cache: "no-store"});
   } catch (error) {
-    if (signal?.aborted && signal.reason?.name !== "TimeoutError") throw error;
-    throw new Unreachable("the node does not respond", {cause: error});
+    throw toUnreachable(error, signal);
   }
   if (answer.ok) {
     proxy.wantsSignIn = false;
     heard();
     return answer;
   }
-  const text = await answer.text();
+  const text = await readText(answer, signal);
   let problem;
   try { problem = JSON.parse(text).error; } catch { /* not of gopush: a proxy on the way */ }
   if (typeof problem?.code !== "string") problem = undefined;
@@ -68,11 +79,22 @@ async function send(method, path, {query, body, signal, headers} = {}) {
   throw new Refusal(answer.status, problem ?? {code: "", message: `${answer.status} ${text.slice(0, 200)}`});
 }
 
+// mayBeDone reports whether a request may have changed something, although it has failed with error.
+function mayBeDone(method, path, error) {
+  const isUnstoredPush = path.startsWith("/v1/push/") && error.code === "unavailable";
+  return method !== "GET" && !(error.status < 500) && !proxy.wantsSignIn && !isUnstoredPush;
+}
+
 // call returns the JSON that the node answers.
 export async function call(method, path, options = {}) {
   const late = AbortSignal.timeout(patience);
-  const answer = await send(method, path, {...options, signal: options.signal ? AbortSignal.any([options.signal, late]) : late});
-  const value = await answer.json();
+  const signal = options.signal ? AbortSignal.any([options.signal, late]) : late;
+  let value;
+  try {
+    value = parseJSON(await readText(await send(method, path, {...options, signal}), signal));
+  } catch (error) {
+    throw Object.assign(error, {mayBeDone: mayBeDone(method, path, error)});
+  }
   for (const name of lists) if (value[name] === null) value[name] = []; // as Go writes an empty list
   // The port 0 stands for a port that the client's proxy has not reported. In the data of
   // the charts, "connections" is a series of numbers with nulls.
@@ -86,11 +108,15 @@ export async function call(method, path, options = {}) {
 
 export const get = (path, query, signal) => call("GET", path, {query, signal});
 
+// segment returns a key or a user's ID as a part of a path. Browsers cannot send "." and "..", so a name that has only dots
+// gets two more, which the node removes.
+export const segment = name => /^\.+$/.test(name) ? `${name}..` : encodeURIComponent(name);
+
 // keyPath returns the path of a key, whatever characters it has.
-export const keyPath = (key, more = "") => `/v1/keys/${encodeURIComponent(key)}${more}`;
+export const keyPath = (key, more = "") => `/v1/keys/${segment(key)}${more}`;
 
 // userPath returns the path of a user, whatever characters the user's ID has.
-export const userPath = (user, more = "") => `/v1/users/${encodeURIComponent(user)}${more}`;
+export const userPath = (user, more = "") => `/v1/users/${segment(user)}${more}`;
 
 // isKnownUser reports whether a user with this ID has been online, or has a key or a phone. It never fails.
 export async function isKnownUser(user, signal) {

@@ -1,32 +1,36 @@
 // Audit: who changed what, from where, and why.
 
-import {empty, h, refill, table, userLink} from "./dom.js";
+import {drawFoot, empty, h, table, userLink} from "./dom.js";
 import {get} from "./api.js";
-import {capital, count, many, trim, when} from "./words.js";
+import {PagedList} from "./pages.js";
+import {apart, capital, count, quoted, trim, when} from "./words.js";
 import {link} from "./state.js";
 
 export async function audit({query, signal}) {
-  let key = query.get("key") ?? "";
+  const wanted = {key: query.get("key") ?? "", user: query.get("user") ?? ""};
+  const command = () => `gopush audit${wanted.key ? " " + quoted(wanted.key) : ""}`;
   const [list, rows] = table([["When"], ["Who"], ["From", "w2"], ["Node", "w3"], ["What"], ["Result", "w2"]]);
-  const pager = h("div", {class: "pager"});
-  let shown = [];
-  const load = async after => {
-    const page = await get("/v1/audit", {key, limit: 100, after}, signal);
-    shown = after ? [...shown, ...page.entries] : page.entries;
-    refill(rows, shown.length ? shown.map(row) : h("tr", {}, h("td", {colspan: 6}, key ? empty(`No actions are recorded for ${key}`, "An entry lists at most 20 keys, so an action on more keys may not appear here.") : empty("No actions are recorded", "This page lists who deleted messages, disconnected clients, revoked tokens or drained a node."))));
-    refill(pager, h("span", {}, many(shown.length, "entry", "entries")), page.missing.length ? h("span", {class: "warn"}, `· without ${page.missing.join(", ")}, which did not respond`) : null,
-      page.next ? h("span", {class: "end"}, h("button", {type: "button", onclick: () => load(page.next)}, "Older")) : null);
+  const fetchPage = async after => {
+    const page = await get("/v1/audit", {...wanted, limit: 100, after}, signal);
+    return {...page, items: page.entries};
   };
-  let typing;
-  const find = e => {
-    key = trim(e.target.value);
-    history.replaceState(null, "", link("audit", "", {key}));
-    clearTimeout(typing);
-    typing = setTimeout(() => load().catch(error => refill(rows, h("tr", {}, h("td", {colspan: 6}, empty("Not found", error.message))))), 250);
-  };
-  await load();
-  return {title: "Audit", command: "gopush audit", body: [h("h1", {}, "Audit log"), h("section", {class: "panel", "aria-label": "Audit log"},
-    h("div", {class: "tools"}, h("input", {type: "search", "aria-label": "Key", placeholder: "Key", value: key, spellcheck: "false", oninput: find})), list, pager)]};
+  const pages = new PagedList({rows, row, fetchPage, none: () => none(wanted), nouns: ["entry", "entries"], idOf: e => e.id});
+  const field = (name, label) => h("input", {type: "search", "aria-label": label, placeholder: label, value: wanted[name], spellcheck: "false", oninput: e => {
+    wanted[name] = trim(e.target.value);
+    history.replaceState(null, "", link("audit", "", wanted));
+    drawFoot(command());
+    pages.loadSoon();
+  }});
+  await pages.load();
+  return {title: "Audit", command: command(), body: [h("h1", {}, "Audit log"), h("section", {class: "panel", "aria-label": "Audit log"},
+    h("div", {class: "tools"}, field("key", "Key"), field("user", "User ID")), list, pages.foot)]};
+}
+
+function none({key, user}) {
+  if (!key && !user) return empty("No actions are recorded", "This page lists who deleted messages, disconnected clients, revoked tokens or drained a node.");
+  const subject = [key && `the key ${apart(key)}`, user && `the user ${apart(user)}`].filter(Boolean).join(" and ");
+  return empty(`No actions are recorded for ${subject}`, key ? "An action on many keys is found only by its first keys. " : "",
+    user ? null : h("a", {href: link("audit", "", {user: key})}, "See the actions on a user with this ID"));
 }
 
 const row = e => h("tr", {class: "row"}, h("td", {class: "nowrap"}, when(Date.parse(e.time))), h("td", {}, e.by), h("td", {class: "w2 nowrap"}, e.address || "–"), h("td", {class: "w3"}, e.node),

@@ -4,36 +4,41 @@
 import {choice, drawFoot, empty, h, meter, panel, refill, table, userLink} from "./dom.js";
 import {get, keyPath, userPath} from "./api.js";
 import {ask} from "./ask.js";
-import {ago, apart, bytes, clock, count, duration, isAddress, many, now, protocols, quoted, speaks, time, timeOfID, trim, when} from "./words.js";
+import {ago, apart, bytes, clock, count, duration, isAddress, many, now, protocols, quoted, speaks, time, timeOfID, trim, when, without} from "./words.js";
 import {nameOf} from "./names.js";
 import {notificationPanels} from "./notifications.js";
+import {PagedList} from "./pages.js";
 import {phonesPanel} from "./phones.js";
-import {pulse} from "./pulse.js";
+import {getStatus, pulse} from "./pulse.js";
 import {link, me} from "./state.js";
 
 const perPage = 50;
-const muchQueued = 800_000; // bytes; a client is disconnected above max_pending_bytes, usually 1 MiB
 
 export async function connections({query, signal}) {
-  if (!me.nodes.length) me.nodes = (await get("/v1/status", {}, signal)).nodes;
+  if (!me.nodes.length) await getStatus(signal);
   const wanted = {find: query.get("address") ?? query.get("key") ?? "", user: query.get("user") ?? query.get("name") ?? "", node: query.get("node") ?? "", speaks: query.get("speaks") ?? "", show: query.get("show") ?? "all", sort: query.get("sort") ?? "pending"};
   let isName = query.has("name"); // the field for the user has a part of a name, and no ID
   let places = [""], page, open = ""; // where each page begins, up to the one that is shown
-  const filter = () => ({[isAddress(wanted.find) ? "address" : "key"]: wanted.find, [isName ? "name" : "user"]: wanted.user, node: wanted.node, speaks: wanted.speaks, show: wanted.show === "slow" ? "slow" : "", sort: wanted.sort === "connected" ? "connected" : ""});
+  let requests = 0;
+  const isByAddress = () => isAddress(wanted.find) && wanted.find !== query.get("key");
+  const filter = () => ({[isByAddress() ? "address" : "key"]: wanted.find, [isName ? "name" : "user"]: wanted.user, node: wanted.node, speaks: wanted.speaks, show: wanted.show === "slow" ? "slow" : "", sort: wanted.sort === "connected" ? "connected" : ""});
   const command = () => `gopush connections${Object.entries(filter()).filter(([, v]) => v).map(([name, v]) => name === "show" ? " --slow" : name === "sort" ? " --newest" : ` --${name} ${quoted(v)}`).join("")}`;
 
   const [list, rows] = table([]);
   const head = list.querySelector("thead tr"), pager = h("div", {class: "pager"});
-  const load = async () => {
-    page = await get("/v1/connections", {...filter(), limit: perPage, after: places.at(-1)}, signal);
-    if (wanted.user && !isName && !page.connections.length && places.length === 1) {
-      const typed = wanted.user, named = await get("/v1/connections", {...filter(), user: "", name: typed, limit: perPage}, signal);
-      if (typed !== wanted.user) return; // a newer search is on its way
-      if (named.connections.length) {
-        [page, isName] = [named, true];
-        showFilter();
-      }
+  // load shows the page that begins at the last of the given places. Until the node has responded, the old page and its buttons stay.
+  const load = async (wantedPlaces = places) => {
+    const request = ++requests;
+    let found = await get("/v1/connections", {...filter(), limit: perPage, after: wantedPlaces.at(-1)}, signal), named;
+    if (wanted.user && !isName && !found.connections.length && wantedPlaces.length === 1) {
+      named = await get("/v1/connections", {...filter(), user: "", name: wanted.user, limit: perPage}, signal);
     }
+    if (request !== requests) return; // a newer search is on its way
+    if (named?.connections.length) {
+      [found, isName] = [named, true];
+      showFilter();
+    }
+    [page, places] = [found, wantedPlaces];
     draw();
   };
   const showFilter = () => {
@@ -44,24 +49,27 @@ export async function connections({query, signal}) {
   const draw = () => {
     refill(head, h("th", {}, "Key"), h("th", {}, "User"), h("th", {class: "w2"}, "Address"), h("th", {class: "w3"}, "Protocol"), h("th", {class: "w2"}, "Node"), sorted("Connected", "connected", "num w2"),
       sorted("Queued", "pending", "num"), h("th", {class: "num w3"}, "Sent up to"), h("th", {class: "w2"}, h("span", {class: "hidden"}, "Actions")));
-    refill(rows, page.connections.map(c => row(c, open === c.id, () => { open = open === c.id ? "" : c.id; draw(); }, load, signal)));
+    refill(rows, page.connections.map(c => row(c, open === c.id, () => { open = open === c.id ? "" : c.id; draw(); }, () => load(), signal)));
     if (!page.connections.length) refill(rows, h("tr", {}, h("td", {colspan: 9}, nobody(wanted))));
     const first = (places.length - 1) * perPage;
     refill(pager, h("span", {}, page.connections.length ? `${count(first + 1)} to ${count(first + page.connections.length)}` : "None"), h("span", {class: "w2"}, `· as of ${clock(now())}`),
-      page.missing.length ? h("span", {class: "warn"}, `· without ${page.missing.join(", ")}, which did not respond`) : null,
-      h("span", {class: "end"}, h("button", {type: "button", onclick: load}, "Refresh"),
-        h("button", {type: "button", disabled: places.length === 1, onclick: () => { places.pop(); load(); }}, "Previous"),
-        h("button", {type: "button", disabled: !page.next, onclick: () => { places.push(page.next); load(); }}, "Next")));
+      page.missing.length ? h("span", {class: "warn"}, `· ${without(page.missing)}`) : null,
+      h("span", {class: "end"}, h("button", {type: "button", onclick: () => load()}, "Refresh"),
+        h("button", {type: "button", disabled: places.length === 1, onclick: () => load(places.slice(0, -1))}, "Previous"),
+        h("button", {type: "button", disabled: !page.next, onclick: () => load([...places, page.next])}, "Next")));
   };
 
   let typing;
   const change = (name, value) => {
     wanted[name] = value;
-    places = [""];
+    requests++;
     if (name === "user") isName = false;
     showFilter();
     clearTimeout(typing);
-    typing = setTimeout(() => load().catch(error => refill(rows, h("tr", {}, h("td", {colspan: 9}, empty("Not found", error.message))))), name === "find" || name === "user" ? 250 : 0);
+    typing = setTimeout(() => load([""]).catch(error => {
+      refill(rows, h("tr", {}, h("td", {colspan: 9}, empty("Not known", error.message))));
+      refill(pager, h("span", {class: "end"}, h("button", {type: "button", onclick: () => load([""])}, "Refresh")));
+    }), name === "find" || name === "user" ? 250 : 0);
   };
   const select = (name, all, options) => h("select", {"aria-label": all, onchange: e => change(name, e.target.value)}, h("option", {value: ""}, all),
     options.map(([value, text]) => h("option", {value, selected: wanted[name] === value}, text)));
@@ -77,19 +85,28 @@ export async function connections({query, signal}) {
 
 export async function user({name, signal, show}) {
   if (!name) return {title: "User", command: "gopush connections", body: [h("section", {class: "panel"}, empty("Which user?", "Type the ID or the name of a user into the search field above."))]};
-  const [state, page, phones, notifications] = await Promise.all([get(userPath(name), {}, signal), get("/v1/connections", {user: name, sort: "connected", limit: perPage}, signal), phonesPanel(name, signal), notificationPanels(name, signal)]);
+  const fetchPage = async after => {
+    const page = await get("/v1/connections", {user: name, sort: "connected", limit: perPage, after}, signal);
+    return {...page, items: page.connections};
+  };
+  const [state, page, phones, notifications] = await Promise.all([get(userPath(name), {}, signal), fetchPage(), phonesPanel(name, signal), notificationPanels(name, signal)]);
   const [list, rows] = table([["Key"], ["User"], ["Address", "w2"], ["Protocol", "w3"], ["Node", "w2"], ["Connected", "num w2"], ["Queued", "num"], ["Sent up to", "num w3"], ["Actions", "w2", true]]);
   let open = "";
-  const draw = () => refill(rows, page.connections.map(c => row(c, open === c.id, () => { open = open === c.id ? "" : c.id; draw(); }, show, signal)));
-  draw();
+  const toggle = id => {
+    open = open === id ? "" : id;
+    pages.draw();
+  };
+  const pages = new PagedList({rows, fetchPage, row: c => row(c, open === c.id, () => toggle(c.id), show, signal), nouns: ["connection", "connections"], idOf: c => c.id});
   const seen = time(state.last_seen), missing = [...new Set([...page.missing, ...state.missing ?? []])];
+  const counted = state.connections ? state : page; // The user's own response lists more connections.
   return {title: `User ${name}`, command: `gopush why --user ${quoted(name)}`, body: [
     h("div", {class: "title"}, h("h1", {}, h("span", {class: "muted"}, "User "), h("bdi", {}, nameOf(name) ?? name), nameOf(name) ? [" ", h("bdi", {class: "muted"}, name)] : null), h("div", {class: "end"}, userActions(name, show)),
-      h("p", {}, h("span", {class: state.online ? "state" : "state off"}, state.online ? "Online" : "Offline"), " · ",
-        state.online ? `${page.next ? "more than " : ""}${many(page.connections.length, "connection")}` : seen ? `last seen ${ago(seen)}, at ${when(seen)}` : "not seen recently")),
+      h("p", {}, h("span", {class: state.online ? "state" : "state off"}, state.online ? "Online" : missing.length ? "Not known" : "Offline"), " · ",
+        state.online ? `${counted.next ? "more than " : ""}${many(counted.connections.length, "connection")}` : seen ? `last seen ${ago(seen)}, at ${when(seen)}` : "not seen recently",
+        " · ", h("a", {href: link("audit", "", {user: name})}, "audit log of this user"))),
     ...notifications.filter(Boolean),
-    panel("Connections of this user", missing.length ? h("span", {class: "warn small"}, `without ${missing.join(", ")}, which did not respond`) : page.next ? h("a", {href: link("connections", "", {user: name})}, "See all") : null,
-      page.connections.length ? list : empty("No open connections", "To see whether this user received a message, open the page of its key and enter the user there.")),
+    panel("Connections of this user", missing.length ? h("span", {class: "warn small"}, without(missing)) : null,
+      page.connections.length ? [list, pages.begin({...page, missing: []})] : empty("No open connections", "To see whether this user received a message, open the page of its key and enter the user there.")),
     phones]};
 }
 
@@ -108,15 +125,17 @@ function userActions(name, show) {
 function nobody({find, user, show}) {
   if (user) return empty(`No connection of user ${apart(user)} matches`, h("a", {href: link("user", user)}, "See when the user was last online"));
   if (find && !isAddress(find)) return empty(`No client is connected for ${find}`, "A client may have been connected earlier: ", h("a", {href: link("key", find)}, "see the history of the key"));
-  if (show === "slow") return empty("No slow clients", "All clients read their messages fast enough.");
+  if (show === "slow") return empty("No slow clients", "No connection that matches has queued messages.");
   return empty("No connections", "Remove a filter to see more, or connect a client: ", h("a", {href: link("try")}, "Try it"), " has example code.");
 }
 
 function row(c, open, toggle, load, signal) {
   const key = c.keys[0], more = c.subscriptions - 1, at = `${key === undefined ? "a client" : apart(key)} at ${c.address}`;
+  const part = c.queued_bytes / c.queued_max_bytes, isHigh = part > 0.75;
   const disconnect = css => h("button", {type: "button", class: `quiet act ${css}`, disabled: !me.admin, "aria-label": `Disconnect ${at}`, onclick: () => ask({
     title: `Disconnect ${at}?`, action: "Disconnect", request: ["DELETE", `/v1/connections/${encodeURIComponent(c.id)}`], about: `${key ?? "no key"} at ${c.address}`,
-    will: ["1 connection will be closed.", "The client will reconnect by itself and will not miss any stored messages.", "To keep the client out, revoke the tokens of its key as well."],
+    will: ["1 connection will be closed.", "The client may reconnect. If it resumes, it gets the stored messages that it has missed.",
+      c.user ? ["To keep the client out, revoke the tokens of its user: ", userLink(c.user)] : "If the client has a token that was registered for its key, you can revoke that on the key's page."],
     done: ({closed}) => { load(); return closed ? `Disconnected ${at}.` : "The connection was already closed."; },
   })}, "Disconnect…");
   return [h("tr", {class: `row${open ? " open" : ""}`},
@@ -124,7 +143,7 @@ function row(c, open, toggle, load, signal) {
       key === undefined ? h("span", {class: "muted"}, c.speaks === "http" ? "a backend" : "no key yet") : h("a", {class: "mono", href: link("key", key)}, key), more > 0 ? h("span", {class: "muted nowrap"}, `and ${count(more)} more`) : null)),
     h("td", {class: "cut user"}, userLink(c.user)), h("td", {class: "w2 nowrap"}, c.address), h("td", {class: "w3 nowrap"}, speaks(c.speaks), c.tls ? h("span", {class: "muted"}, " · TLS") : null), h("td", {class: "w2"}, c.node),
     h("td", {class: "num w2"}, duration(now() - Date.parse(c.connected))),
-    h("td", {class: "num"}, c.queued_bytes ? [meter(c.queued_bytes / 1048576, c.queued_bytes > muchQueued), h("span", {class: c.queued_bytes > muchQueued ? "warn" : ""}, bytes(c.queued_bytes))] : h("span", {class: "muted"}, "nothing")),
+    h("td", {class: "num"}, c.queued_bytes ? [c.queued_max_bytes ? meter(part, isHigh) : null, h("span", {class: isHigh ? "warn" : ""}, bytes(c.queued_bytes))] : h("span", {class: "muted"}, "nothing")),
     h("td", {class: "num w3"}, c.sent_up_to ? ago(timeOfID(c.sent_up_to)) : h("span", {class: "muted"}, "nothing")), h("td", {class: "num w2"}, disconnect(""))),
   open ? h("tr", {class: "open"}, h("td", {colspan: 9}, facts(c, signal), h("p", {class: "detail-actions"}, key === undefined ? null : h("a", {href: link("key", key, {user: c.user})}, "See which messages it missed"), disconnect("narrow")))) : null];
 }
@@ -134,14 +153,17 @@ const position = id => id ? when(timeOfID(id), true) : "nothing";
 // facts shows what is known of a connection. Its positions are in the history of its key.
 function facts(c, signal) {
   const list = h("dl", {class: "facts"});
-  const draw = past => refill(list, [
+  let past, keys = c.keys;
+  const draw = () => refill(list, [
     ["Connected", when(Date.parse(c.connected))], ["Address", c.address], ["Protocol", speaks(c.speaks) + (c.tls ? ", TLS" : "")], ["Connection", c.id], ...c.client ? [["Client ID", c.client]] : [],
     ["Queued", c.queued_bytes ? `${many(c.queued_messages, "message")}, ${bytes(c.queued_bytes)}` : "nothing"], ["Sent up to", position(c.sent_up_to)],
     ...past ? [["Resumed after", past.resumed_after ? position(past.resumed_after) : "none (new subscription)"]] : [],
     ...past?.acknowledged_up_to ? [["Acknowledged up to", position(past.acknowledged_up_to)]] : [],
-    ...c.subscriptions > 1 ? [["Keys", c.keys.join(", ") + (c.subscriptions > c.keys.length ? ` and ${count(c.subscriptions - c.keys.length)} more` : "")]] : [],
-  ].map(([title, text]) => h("div", {}, h("dt", {}, title), h("dd", {}, text))));
+    ...c.subscriptions > 1 ? [["Keys", [keys.map((key, i) => [i ? ", " : "", h("a", {class: "mono", href: link("key", key)}, key)]), c.subscriptions > keys.length ? ` and ${count(c.subscriptions - keys.length)} more` : ""], "all"]] : [],
+  ].map(([title, text, css]) => h("div", {class: css}, h("dt", {}, title), h("dd", {}, text))));
   draw();
-  if (c.keys.length) get(keyPath(c.keys[0], "/connections"), {}, signal).then(({connections}) => draw(connections.find(p => p.address === c.address && !p.ended))).catch(() => {}); // the row says enough
+  const add = (path, query, take) => get(path, query, signal).then(({connections}) => take(connections)).then(draw, () => {}); // the row says enough
+  if (c.keys.length) add(keyPath(c.keys[0], "/connections"), {user: c.user}, all => { past = all.find(p => p.address === c.address && !p.ended); });
+  if (c.subscriptions > c.keys.length) add("/v1/connections", {id: c.id}, all => { keys = all.find(({id}) => id === c.id)?.keys ?? keys; });
   return list;
 }

@@ -5,11 +5,16 @@ import {link, onHere} from "./state.js";
 
 const svg = "http://www.w3.org/2000/svg";
 
+const withHandlers = new WeakSet();
+const hasHandlers = node => [node, ...node.querySelectorAll?.("*") ?? []].some(e => withHandlers.has(e));
+
 function fill(node, attributes, children) {
   for (const [name, value] of Object.entries(attributes ?? {})) {
     if (value === undefined || value === null || value === false) continue;
-    if (name.startsWith("on")) node.addEventListener(name.slice(2), value);
-    else if (name.startsWith("--")) node.style.setProperty(name, value);
+    if (name.startsWith("on")) {
+      node.addEventListener(name.slice(2), value);
+      withHandlers.add(node);
+    } else if (name.startsWith("--")) node.style.setProperty(name, value);
     else node.setAttribute(name, value === true ? "" : value);
   }
   node.append(...texts(children));
@@ -27,16 +32,29 @@ export const s = (tag, attributes, ...children) => fill(document.createElementNS
 export const $ = id => document.getElementById(id);
 
 // refill replaces those children of node that have changed. The others stay where they are, or a click that has begun on one would be lost.
-// The keyboard's focus stays on the element with the same label.
+// A child with an event handler always counts as changed, because a button that looks the same may do something else.
 export function refill(node, ...children) {
-  const focused = node.contains(document.activeElement) ? labelOf(document.activeElement) : null;
+  const restoreFocus = rememberFocus(node);
   const old = [...node.childNodes], wanted = texts(children);
   wanted.forEach((child, i) => {
     if (!old[i]) node.append(child);
-    else if (!(child instanceof Node && old[i].isEqualNode(child))) old[i].replaceWith(child);
+    else if (!(child instanceof Node && old[i].isEqualNode(child)) || hasHandlers(child)) old[i].replaceWith(child);
   });
   for (const rest of old.slice(wanted.length)) rest.remove();
-  if (focused && !node.contains(document.activeElement)) [...node.querySelectorAll("a, button, input, select")].find(e => labelOf(e) === focused)?.focus({preventScroll: true});
+  restoreFocus();
+}
+
+// rememberFocus returns a function to call after node has changed. If node has lost the keyboard's focus, that function
+// moves the focus to the control with the same label, or else to the surrounding panel.
+export function rememberFocus(node) {
+  const label = node.contains(document.activeElement) ? labelOf(document.activeElement) : null;
+  return () => {
+    if (label === null || node.contains(document.activeElement)) return;
+    const same = [...node.querySelectorAll("a, button, input, select")].find(e => labelOf(e) === label && !e.disabled);
+    const around = node.closest("section, main");
+    if (!same && around) around.tabIndex = -1;
+    (same ?? around)?.focus({preventScroll: true});
+  };
 }
 
 const labelOf = e => `${e.tagName} ${e.getAttribute("aria-label") ?? e.textContent}`;

@@ -4,7 +4,9 @@ import {drawFoot, empty, h, panel, refill, table, userLink} from "./dom.js";
 import {findUsersByName, get, isKnownUser, keyPath} from "./api.js";
 import {nameOf, withNames} from "./names.js";
 import {ask} from "./ask.js";
-import {ago, capital, compareIDs, count, duration, many, now, quoted, speaks, time, timeOfID, trim, when, apart, why as whyEnded} from "./words.js";
+import {PagedList, upToLimit} from "./pages.js";
+import {getStatus} from "./pulse.js";
+import {ago, capital, compareIDs, count, duration, many, now, quoted, speaks, time, timeOfID, trim, when, without, apart, why as whyEnded} from "./words.js";
 import {link, me} from "./state.js";
 import {scheduledPanel} from "./scheduled.js";
 import {timeline} from "./timeline.js";
@@ -12,6 +14,7 @@ import {timeline} from "./timeline.js";
 const shownMessages = 50;
 const shownMembers = 50;
 const shownReceipts = 50;
+const shownConnections = 100;
 const shownRows = 10; // A longer table or list has a button that shows the rest.
 
 // Words for the outcomes of docs/reference/http.md, and whether they mean "look here".
@@ -24,64 +27,113 @@ const states = {
   read: ["read", ""], acknowledged: ["acknowledged", ""], sent: ["sent, not acknowledged", "warn"], waiting: ["waiting", "warn"], missed: ["missed", "warn"], unknown: ["not known", "muted"],
 };
 
+const maybe = request => request.catch(error => ({error}));
+
 export async function key({name, query, signal, show}) {
   if (!name) return {title: "Key", command: "gopush keys", body: [h("section", {class: "panel"}, empty("Which key?", "Type a key into the search field above, or choose one of ", h("a", {href: link("keys")}, "all keys")))]};
-  const maybe = request => request.catch(error => ({error}));
   const user = query.get("user") ?? "", forUser = user ? ` --user ${quoted(user)}` : ""; // the outcomes may be those of one user
-  const [info, why, stored, past, groups, owner, presence, isUserToo, receipts, browsers] = await Promise.all([
-    get(keyPath(name), {}, signal), maybe(get("/v1/why", {key: name, user, limit: shownMessages}, signal)),
-    me.admin ? maybe(get(keyPath(name, "/messages"), {reverse: 1, limit: shownMessages}, signal)) : {}, // only these see payloads
-    maybe(get(keyPath(name, "/connections"), {user}, signal)), maybe(get(keyPath(name, "/groups"), {}, signal)),
-    me.nodes.length > 1 ? maybe(get("/v1/cluster/owner", {key: name}, signal)) : {},
-    maybe(get(keyPath(name, "/presence"), {limit: shownMembers}, signal)), isKnownUser(name, signal),
-    maybe(get(keyPath(name, "/receipts"), {user, limit: shownReceipts}, signal)), maybe(get(keyPath(name, "/webpush"), {user, limit: shownReceipts}, signal)),
+  const payloads = new Map();
+  // The function for a list returns its first page, or the page that its argument selects.
+  const withCursor = (path, field, query) => async after => {
+    const page = await get(keyPath(name, path), {...query, after}, signal);
+    return {...page, items: page[field] ?? []};
+  };
+  const fetchers = {
+    messages: before => fetchMessages({name, user, before, payloads, signal}),
+    groups: withCursor("/groups", "groups", {}),
+    presence: withCursor("/presence", "clients", {limit: shownMembers}),
+    receipts: withCursor("/receipts", "receipts", {user, limit: shownReceipts}),
+    browsers: withCursor("/webpush", "subscriptions", {user, limit: shownReceipts}),
+    past: async (limit = shownConnections) => ({limit, ...await get(keyPath(name, "/connections"), {user, limit}, signal)}),
+    why: limit => get("/v1/why", {key: name, limit, before: "0-1"}, signal), // without messages
+  };
+  const findOwner = async () => (me.nodes.length ? me : await getStatus(signal)).nodes.length > 1 ? get("/v1/cluster/owner", {key: name}, signal) : {};
+  const [info, newest, past, groups, owner, presence, isUserToo, receipts, browsers] = await Promise.all([
+    get(keyPath(name), {}, signal), fetchers.messages(), maybe(fetchers.past()), maybe(fetchers.groups()), maybe(findOwner()),
+    maybe(fetchers.presence()), isKnownUser(name, signal), maybe(fetchers.receipts()), maybe(fetchers.browsers()),
     maybe(get("/v1/connections", {key: name, user, sort: "connected", limit: 1000}, signal))]); // for the names of the users
-  const payloads = new Map((stored.messages ?? []).map(m => [m.id, m]));
-  const messages = why.messages?.concat(why.gone ?? []).sort((a, b) => compareIDs(b.id, a.id)) ?? (stored.messages ?? []).map(m => ({id: m.id, outcome: ""}));
+  const {why, items: messages} = newest;
   const connections = past.connections ?? [];
   const isUnused = !info.last && !info.subscribers && !connections.length; // perhaps it is a typing error: the answer about any message names similar keys
   const similar = isUnused ? (await maybe(get("/v1/why", {key: name, id: `${Math.floor(now())}-0`}, signal))).similar ?? [] : [];
 
   const answer = h("section", {class: "panel why", "aria-live": "polite", "aria-label": "Delivery of the message"}), list = h("ul", {class: "messages"});
-  let asked = 0;
+  let asked = 0, chosen;
   const choose = id => {
     history.replaceState(null, "", link("key", name, {id, user})); // a reload shows it again, and a colleague who gets the link sees it, too
     tell(id);
   };
   const tell = async id => {
     const question = ++asked;
+    chosen = id;
     answer.hidden = false;
     for (const li of list.children) li.firstChild.setAttribute("aria-current", String(li.dataset.id === id));
     drawFoot(`gopush why ${quoted(name)} ${id}${forUser}`);
     const explained = await maybe(get("/v1/why", {key: name, id, user}, signal));
-    if (question === asked && !signal.aborted) refill(answer, explain(id, explained, payloads.get(id), connections, Boolean(why.stream)));
+    const found = explained.id ?? id;
+    if (me.admin && explained.id && !payloads.has(found)) await readPayloads(name, {after: idBefore(found), limit: 1}, payloads, signal);
+    if (question === asked && !signal.aborted) refill(answer, explain(id, explained, payloads.get(found), connections, Boolean(why.stream)));
   };
-  refill(list, messages.map(m => {
+  const row = m => {
     const [words, css] = m.receipt === "sent" ? ["sent", "warn"] : states[m.receipt] ?? outcomes[m.outcome] ?? [m.outcome, ""];
-    return h("li", {"data-id": m.id}, h("button", {type: "button", onclick: () => { choose(m.id); if (innerWidth < 900) answer.scrollIntoView({behavior: "smooth"}); }},
+    return h("li", {"data-id": m.id}, h("button", {type: "button", "aria-current": String(m.id === chosen), onclick: () => { choose(m.id); if (innerWidth < 900) answer.scrollIntoView({behavior: "smooth"}); }},
       h("span", {class: "text"}, senderOf(payloads.get(m.id)), eventOf(payloads.get(m.id)), preview(payloads.get(m.id)) ?? m.id), h("time", {}, when(time(m.time) ?? timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
-  }));
+  };
+  const older = new PagedList({rows: list, row, fetchPage: fetchers.messages, nouns: ["message", "messages"], idOf: m => m.id}).begin(newest);
   const wanted = query.get("id") ?? messages[0]?.id;
   if (wanted) tell(wanted);
   else answer.hidden = true;
 
   const facts = [why.stream ? `Stream (${why.stream})` : "", info.subscribers ? many(info.subscribers, "connection") : "No client is connected", many(info.stored, "stored message"), info.last ? `last stored ${ago(timeOfID(info.last))}` : "nothing was ever stored", owner.node ? `owned by ${owner.node}` : ""].filter(Boolean).join(" · ");
   return {title: name, command: `gopush why ${quoted(name)}${wanted ? " " + wanted : ""}${forUser}`, body: [
-    h("div", {class: "title"}, h("h1", {}, name), h("div", {class: "end"}, actions(name, show, Boolean(why.stream))), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"),
+    h("div", {class: "title"}, h("h1", {}, name), h("div", {class: "end"}, actions(name, show, Boolean(why.stream), signal)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"),
       isUserToo ? [" · ", h("a", {href: link("user", name)}, "the user with this name")] : null)),
     me.admin ? null : h("p", {class: "muted"}, "Your API key is read-only: payloads are hidden, and you cannot push, disconnect, revoke or delete."),
     h("div", {class: "split"},
       h("div", {class: "stack"},
-        h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || [...connections, ...receipts.receipts ?? []].some(c => c.user) ? askForUser(name, user) : null, list,
-          h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "A message that is not listed was pushed to another key, was not stored, was replaced, or may have expired." : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
+        h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || [...connections, ...receipts.receipts ?? []].some(c => c.user) ? askForUser(name, user) : null, list, older,
+          h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "Ask about any message, even one that was not stored, was replaced or has expired:" : why.error ? `The messages are not known: ${why.error.message}.` : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
           info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
-        scheduledPanel(why),
-        groups.groups?.length ? panel("Consumer groups", null, groupTable(groups.groups)) : null),
-      h("div", {class: "stack"}, answer, receiptsPanel(receipts), webPushPanel(browsers),
-        presence.error?.code === "no_presence" ? null : presencePanel(presence), membersPanel(past), panel(user ? "Connections of this user to this key" : "Connections of this key", past.missing?.length ? h("span", {class: "warn small"}, `without ${past.missing.join(", ")}, which did not respond`)
-        : past.more ? h("span", {class: "muted small"}, `only the newest ${count(connections.length)}`)
-        : past.since && time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null, past.error ? empty("Not known", past.error.message) : connectionTable(connections, past.missing ?? [])))),
+        scheduledPanel(why, shownMessages, fetchers.why), groupsPanel(groups, fetchers.groups)),
+      h("div", {class: "stack"}, answer, receiptsPanel(receipts, fetchers.receipts), webPushPanel(browsers, fetchers.browsers),
+        presence.error?.code === "no_presence" ? null : presencePanel(presence, fetchers.presence), membersPanel(past, fetchers.past), connectionsPanel(past, fetchers.past, user))),
   ]};
+}
+
+/** Adds a page of the stored messages of a key to the map payloads, and returns the page. It never fails. */
+async function readPayloads(name, query, payloads, signal) {
+  const page = me.admin ? await maybe(get(keyPath(name, "/messages"), query, signal)) : {}; // only these see payloads
+  for (const m of page.messages ?? []) payloads.set(m.id, m);
+  return page;
+}
+
+/** Returns the page with the outcomes of the newest messages before an ID, and adds their payloads to the map payloads. */
+async function fetchMessages({name, user, before, payloads, signal}) {
+  const read = before => readPayloads(name, {reverse: 1, limit: shownMessages, before}, payloads, signal);
+  let [why, stored] = await Promise.all([maybe(get("/v1/why", {key: name, user, limit: shownMessages, before}, signal)), read(before)]);
+  if (why.error && before && !stored.messages) throw why.error;
+  if (why.error) return {why, items: (stored.messages ?? []).map(({id}) => ({id, outcome: ""})), next: stored.next};
+
+  const oldest = why.messages.at(-1)?.id;
+  while (oldest && stored.next && compareIDs(stored.next, oldest) > 0) stored = await read(stored.next); // Large payloads take several pages.
+  return {why, items: why.messages.concat(why.gone ?? []).sort((a, b) => compareIDs(b.id, a.id)), next: why.more && oldest};
+}
+
+/** Returns the highest possible message ID below id. */
+function idBefore(id) {
+  const [ms, number] = id.split("-").map(Number);
+  return number ? `${ms}-${number - 1}` : `${ms - 1}-9999`;
+}
+
+/**
+ * Returns a table that shows a first page, and its footer.
+ * @param {Array} columns as for the function table
+ * @param {import("./pages.js").Page} page
+ * @param {object} options as for PagedList
+ */
+function pagedTable(columns, page, options) {
+  const [list, rows] = table(columns);
+  return [list, new PagedList({rows, atFirst: shownRows, ...options}).begin(page)];
 }
 
 /**
@@ -119,18 +171,20 @@ async function userFor(text) {
 }
 
 // membersPanel lists the members of a Pusher presence channel, or returns null for any other key.
-function membersPanel({members, num_members: total}) {
-  if (!members) return null;
-  const shown = members.slice(0, shownMembers);
-  return panel("Members", h("span", {class: "muted small"}, `${many(total, "user")}${total > shown.length ? `; only ${count(shown.length)} are listed` : ""}`),
-    table([["User"]], shown.map(user => h("tr", {}, h("td", {class: "cut user"}, userLink(user)))))[0]);
+function membersPanel(past, fetchPast) {
+  if (!past.members) return null;
+  const toPage = ({members = [], num_members: total, limit}) => upToLimit(members, total > members.length, limit);
+  return panel("Members", h("span", {class: "muted small"}, many(past.num_members, "user")),
+    pagedTable([["User"]], toPage(past), {fetchPage: limit => fetchPast(limit).then(toPage), nouns: ["member", "members"], row: user => h("tr", {}, h("td", {class: "cut user"}, userLink(user)))}));
 }
 
-function presencePanel({clients, num_clients: total, num_users: users, error}) {
+function presencePanel(page, fetchPage) {
+  const {num_clients: total, num_users: users, missing, error} = page;
   if (error) return panel("Presence", null, empty("Not known", error.message));
-  const summary = `${many(users, "user")}, ${many(total, "connection")}${total > clients.length ? `; only ${count(clients.length)} are listed` : ""}`;
-  return panel("Presence", total ? h("span", {class: "muted small"}, summary) : null, !total ? empty("Nobody is present", "The subscribers of this key are listed here.")
-    : table([["User"], ["Client ID", "w2"], ["Info"]], clients.map(c => h("tr", {}, h("td", {class: "cut user"}, userLink(c.user)), h("td", {class: "mono w2"}, c.client), h("td", {class: "mono cut"}, c.info === undefined ? "" : JSON.stringify(c.info)))))[0]);
+  if (!total) return panel("Presence", null, missing?.length ? empty("Not known", `Nobody is present, ${without(missing)}.`) : empty("Nobody is present", "The subscribers of this key are listed here."));
+  return panel("Presence", h("span", {class: "muted small"}, `${many(users, "user")}, ${many(total, "connection")}`),
+    pagedTable([["User"], ["Client ID", "w2"], ["Info"]], page, {fetchPage, nouns: ["client", "clients"], idOf: c => c.client,
+      row: c => h("tr", {}, h("td", {class: "cut user"}, userLink(c.user)), h("td", {class: "mono w2"}, c.client), h("td", {class: "mono cut"}, c.info === undefined ? "" : JSON.stringify(c.info)))}));
 }
 
 /**
@@ -153,13 +207,15 @@ const deviceCell = (device, none) => h("td", {class: "cut user", title: device},
  * @param {{receipts?: object[], next?: string, error?: Error}} page
  * @returns {HTMLElement | null}
  */
-function receiptsPanel({receipts, next, error}) {
+function receiptsPanel(page, fetchPage) {
+  const {receipts, error} = page;
   if (error) return panel("Receipts", null, empty("Not known", error.message));
   if (!receipts.length) return null;
-  return panel("Receipts", next ? h("span", {class: "muted small"}, `only the first ${count(receipts.length)}; filter by user`) : null,
-    shortened(...table([["User"], ["Device"], ["Acknowledged"], [receipts.every(r => r.device) ? "Waiting" : "Unread", "num"]], receipts.map(r => h("tr", {}, holderCell(r), deviceCell(r.device, "read marker"),
+  return panel("Receipts", null, pagedTable([["User"], ["Device"], ["Acknowledged"], [receipts.every(r => r.device) ? "Waiting" : "Unread", "num"]], page, {
+    fetchPage, nouns: ["receipt", "receipts"], idOf: r => JSON.stringify([r.user, r.token, r.device]),
+    row: r => h("tr", {}, holderCell(r), deviceCell(r.device, "read marker"),
       h("td", {class: "nowrap", title: r.time ? `up to the message ${r.acknowledged}` : null}, r.time ? when(time(r.time)) : h("span", {class: "muted"}, "nothing yet")),
-      h("td", {class: "num"}, count(r.unread), r.more_unread ? "+" : ""))))));
+      h("td", {class: "num"}, count(r.unread), r.more_unread ? "+" : ""))}));
 }
 
 /**
@@ -167,12 +223,13 @@ function receiptsPanel({receipts, next, error}) {
  * @param {{subscriptions?: object[], next?: string, error?: Error}} page
  * @returns {HTMLElement | null}
  */
-function webPushPanel({subscriptions, next, error}) {
-  if (error) return panel("Web Push subscriptions", null, empty("Not known", error.message));
-  if (!subscriptions?.length) return null;
-  return panel("Web Push subscriptions", next ? h("span", {class: "muted small"}, `only the first ${count(subscriptions.length)}; filter by user`) : null,
-    table([["User"], ["Push service"], ["Expires"]], subscriptions.map(s => h("tr", {}, holderCell(s), h("td", {class: "cut user mono", title: s.service}, s.service),
-      h("td", {class: "nowrap", title: `renewed ${when(time(s.renewed))}`}, when(time(s.expires))))))[0]);
+function webPushPanel(page, fetchPage) {
+  if (page.error) return panel("Web Push subscriptions", null, empty("Not known", page.error.message));
+  if (!page.items.length) return null;
+  return panel("Web Push subscriptions", null, pagedTable([["User"], ["Push service"], ["Expires"]], page, {
+    fetchPage, nouns: ["subscription", "subscriptions"], idOf: s => s.id,
+    row: s => h("tr", {}, holderCell(s), h("td", {class: "cut user mono", title: s.service}, s.service),
+      h("td", {class: "nowrap", title: `renewed ${when(time(s.renewed))}`}, when(time(s.expires))))}));
 }
 
 /**
@@ -205,19 +262,25 @@ function metaOf({sender, tags = {}}) {
     Object.keys(tags).length ? [h("dt", {}, "Tags"), h("dd", {}, Object.entries(tags).map(([tag, value], i) => [i ? ", " : "", h("code", {}, `${apart(tag)}: ${apart(value)}`)]))] : null];
 }
 
-function actions(name, show, isStream) {
+function actions(name, show, isStream, signal) {
   const path = (more = "") => keyPath(name, more);
   // The numbers are those of this moment, not of when the page was opened.
-  const fresh = then => async () => then(await get(path()));
+  const fresh = then => async () => then(await get(path(), {}, signal));
   const again = text => { show(); return text; };
   const kick = fresh(({subscribers}) => ask({title: `Disconnect the clients of ${apart(name)}?`, action: "Disconnect", request: ["DELETE", path("/connections")],
-    will: [`${many(subscribers, "connection")} will be closed.`, "Clients will reconnect by themselves and will not miss any stored messages.", "To keep them out, revoke the tokens instead."],
+    will: [`${many(subscribers, "connection")} will be closed.`, "The clients may reconnect. A client that resumes gets the stored messages that it has missed.", "To keep a client out, revoke its token instead."],
     done: ({closed}) => again(`Disconnected ${apart(name)}: ${many(closed, "connection")} closed.`)}));
-  const revoke = fresh(({subscribers}) => ask({title: `Revoke all tokens of ${apart(name)}?`, action: "Revoke", request: ["DELETE", path("/tokens")],
-    will: ["All tokens that were registered for this key will stop working on every node.", `The key has ${many(subscribers, "connection")}. Connections that use one of these tokens will be closed.`, "Clients need a new token to reconnect."],
-    done: ({revoked}) => again(`Revoked ${many(revoked ?? 0, "token")} of ${apart(name)}.`)}));
+  const revoke = async () => {
+    const [{subscribers}, {connections}] = await Promise.all([get(path(), {}, signal), get("/v1/connections", {key: name, limit: 100}, signal)]);
+    const users = [...new Set(connections.map(c => c.user).filter(Boolean))];
+    ask({title: `Revoke the registered tokens of ${apart(name)}?`, action: "Revoke", request: ["DELETE", path("/tokens")],
+      will: ["All tokens that were registered for this key will stop working on every node.", `${many(subscribers, "connection")} will be closed.`,
+        ["A client that has a JWT, or that needs no token, can reconnect. To revoke a JWT, open the page of its user",
+          users.length ? [": ", users.slice(0, 5).map((user, i) => h("span", {}, i ? ", " : "", userLink(user))), users.length > 5 ? [" and ", h("a", {href: link("connections", "", {key: name})}, "others")] : null] : null, "."]],
+      done: ({revoked, closed}) => again(`Revoked ${many(revoked ?? 0, "token")} of ${apart(name)}: ${many(closed ?? 0, "connection")} closed.`)});
+  };
   const purge = fresh(({stored, subscribers}) => ask({title: `Delete the stored messages of ${apart(name)}?`, action: `Delete ${many(stored, "message")}`, request: ["DELETE", path("/messages")],
-    will: [`${many(stored, "message")} will be deleted permanently.`, "Clients that have not read them get a gap notice.", subscribers === 1 ? "1 connection stays open." : `${count(subscribers)} connections stay open.`],
+    will: [`${many(stored, "message")} will be deleted permanently.`, "A client that has not read them gets a gap notice when it resumes.", subscribers === 1 ? "1 connection stays open." : `${count(subscribers)} connections stay open.`],
     done: ({deleted}) => again(`Deleted ${many(deleted, "message")} of ${apart(name)}.`)}));
   const button = (text, onclick) => h("button", {type: "button", class: "act", disabled: !me.admin, onclick}, text);
   return [me.admin ? h("a", {class: "button act", href: link("try", "", {key: name})}, "Watch or push") : button("Watch or push"), button("Disconnect…", kick), button("Revoke tokens…", revoke), isStream ? null : button("Delete messages…", purge)];
@@ -233,7 +296,7 @@ const long = text => h("code", text.length < 2000 ? {} : {class: "long", tabinde
 function preview(m) {
   if (!m) return null;
   const p = m.payload;
-  if (m.type === "json" && p && typeof p === "object" && !Array.isArray(p)) return Object.entries(p).map(([k, v]) => `${k}: ${typeof v === "string" ? v : JSON.stringify(v)}`).join(", ").slice(0, 200) || "{}";
+  if (m.type === "json" && p && typeof p === "object" && !Array.isArray(p) && !JSON.isRawJSON?.(p)) return Object.entries(p).map(([k, v]) => `${k}: ${typeof v === "string" ? v : JSON.stringify(v)}`).join(", ").slice(0, 200) || "{}";
   return text(m).slice(0, 200) || "(empty)";
 }
 
@@ -251,9 +314,13 @@ function explain(id, why, message, connections, isStream) {
     facts];
 }
 
-function groupTable(groups) {
-  return table([["Group"], ["Read up to"], ["To read", "num"], ["Unacknowledged", "num"]], groups.map(g => h("tr", {}, h("td", {class: "mono cut"}, g.user ? `${g.name} of user ${g.user}` : g.name), h("td", {class: "nowrap"}, g.read_up_to ? when(timeOfID(g.read_up_to)) : "–"),
-    h("td", {class: "num"}, count(g.waiting)), h("td", {class: "num"}, count(g.pending)))))[0];
+function groupsPanel(page, fetchPage) {
+  if (page.error) return panel("Consumer groups", null, empty("Not known", page.error.message));
+  if (!page.items.length) return null;
+  return panel("Consumer groups", null, pagedTable([["Group"], ["Read up to"], ["To read", "num"], ["Unacknowledged", "num"]], page, {
+    fetchPage, nouns: ["group", "groups"], idOf: g => JSON.stringify([g.name, g.user]),
+    row: g => h("tr", {}, h("td", {class: "mono cut"}, g.user ? `${g.name} of user ${g.user}` : g.name), h("td", {class: "nowrap"}, g.read_up_to ? when(timeOfID(g.read_up_to)) : "–"),
+      h("td", {class: "num"}, g.waiting < 0 ? "not known" : count(g.waiting)), h("td", {class: "num"}, count(g.pending)))}));
 }
 
 // describeEnd says why a subscription has ended. A live page reconnects each time that its token expires.
@@ -262,13 +329,21 @@ function describeEnd(c) {
   return c.reason ? whyEnded(c.reason) : "ended";
 }
 
-function connectionTable(connections, missing) {
-  if (!connections.length && missing.length) return empty("Not known", `${missing.join(", ")} did not respond. No client has connected to the other nodes.`);
-  if (!connections.length) return empty("No client has connected", "Current and past connections of this key are listed here.");
-  const hasUsers = connections.some(c => c.user);
-  return shortened(...table([...hasUsers ? [["User"]] : [], ["Address", hasUsers ? "w2" : null], ["Protocol", "w3"], ["Node", "w2"], ["Connected"], ["Duration", "num w3"], ["State"]], connections.map(c => {
+function connectionsPanel(past, fetchPast, user) {
+  return panel(user ? "Connections of this user to this key" : "Connections of this key", time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null,
+    past.error ? empty("Not known", past.error.message) : connectionTable(past, fetchPast));
+}
+
+function connectionTable(past, fetchPast) {
+  const {connections, missing, more} = past;
+  if (!connections.length && missing.length) return empty("Not known", `${missing.join(", ")} did not respond. The other nodes have recorded no connection.`);
+  if (!connections.length) return empty("No connection is recorded", "Current and past connections of this key are listed here.");
+  const hasUsers = more || connections.some(c => c.user);
+  const toPage = ({connections, more, limit, missing}) => upToLimit(connections, more, limit, missing);
+  const columns = [...hasUsers ? [["User"]] : [], ["Address", hasUsers ? "w2" : null], ["Protocol", "w3"], ["Node", "w2"], ["Connected"], ["Duration", "num w3"], ["State"]];
+  return pagedTable(columns, toPage(past), {fetchPage: limit => fetchPast(limit).then(toPage), nouns: ["connection", "connections"], row: c => {
     const began = Date.parse(c.connected), ended = c.ended ? Date.parse(c.ended) : null;
     return h("tr", {}, hasUsers ? h("td", {class: "cut user"}, c.refused && !c.user ? h("span", {class: "muted"}, "not known") : userLink(c.user)) : null, h("td", {class: hasUsers ? "nowrap w2" : "nowrap"}, c.address), h("td", {class: "w3"}, speaks(c.speaks)), h("td", {class: "w2"}, c.node), h("td", {class: "nowrap"}, when(began)), h("td", {class: "num w3"}, c.refused ? "" : duration((ended ?? now()) - began)),
       h("td", {class: "wrap"}, c.refused ? h("span", {class: "warn"}, `refused${c.refused > 1 ? ` ${count(c.refused)} times` : ""}: ${whyEnded(c.reason)}`) : ended === null ? h("span", {class: "state"}, "connected") : describeEnd(c)));
-  })));
+  }});
 }

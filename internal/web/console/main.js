@@ -1,8 +1,8 @@
 // The frame around the screens: which is shown, who looks, and whether the node answers.
 
-import {$, drawFoot, empty, h, icons, refill, released, toast} from "./dom.js";
-import {apiKey, findUsersByName, get, isKnownUser, keep, keyPath, lacksKey, onRefusal, proxy, Refusal, Unreachable} from "./api.js";
-import {capital, clock, duration, isAddress, now, trim} from "./words.js";
+import {$, drawFoot, empty, h, icons, refill, released, rememberFocus, toast} from "./dom.js";
+import {apiKey, describeFailure, findUsersByName, get, isKnownUser, keep, keyPath, lacksKey, onRefusal, proxy, Refusal, Unreachable} from "./api.js";
+import {capital, clock, duration, isAddress, now, trim, when} from "./words.js";
 import {pulse, start, watch} from "./pulse.js";
 import {link, me, node} from "./state.js";
 import {overview} from "./overview.js";
@@ -29,6 +29,7 @@ let current = new AbortController();
 let retryAt = Infinity; // when a screen that could not be shown is tried again, by the browser's clock
 
 export async function show({focus = false} = {}) {
+  if (document.body.dataset.signedin !== "yes") return; // The form stays, and the URL's screen follows it.
   current.abort();
   const ended = current = new AbortController();
   const {screen, ...at} = route();
@@ -51,7 +52,9 @@ export async function show({focus = false} = {}) {
   await released(); // a click is lost if its button is replaced between press and release
   if (ended.signal.aborted) return;
   document.title = `${shown.title} · gopush`;
+  const restoreFocus = rememberFocus($("main"));
   $("main").replaceChildren(...shown.body.filter(Boolean));
+  restoreFocus();
   $("main").removeAttribute("aria-busy");
   drawFoot(shown.command);
   if (focus) {
@@ -81,6 +84,18 @@ function drawLink() {
       : "Check the node's log and its machine."]);
 }
 
+// drawRestarts says which nodes have restarted, until the user dismisses that.
+function drawRestarts() {
+  const text = [...pulse.restarts].map(([name, started]) => `${name} has restarted at ${when(started)}.`).join(" ");
+  if (text === ($("restarts").firstChild?.textContent ?? "")) return;
+  const dismiss = () => {
+    pulse.restarts.clear();
+    drawRestarts();
+    $("main").focus({preventScroll: true});
+  };
+  refill($("restarts"), text ? [h("span", {}, text), h("button", {type: "button", class: "quiet", onclick: dismiss}, "Dismiss")] : []);
+}
+
 function drawMe() {
   refill($("me"), me.name ? h("span", {title: "The API key that you signed in with"}, me.name, me.admin ? "" : " · read-only") : null,
     apiKey() ? h("button", {type: "button", class: "quiet", onclick: () => { keep(""); location.reload(); }}, "Sign out") : null,
@@ -106,12 +121,16 @@ async function begin() {
   try {
     me.become(await get("/v1/me"));
   } catch (error) {
-    if (lacksKey(error)) {
-      const was = apiKey();
+    const was = apiKey();
+    if (lacksKey(error) || was && error.status < 500) {
       keep("");
-      return signIn(!was ? "" : node.isPublic && was.length < 32 ? "This address accepts only API keys of at least 32 bytes." : "No API key of this node has this secret.");
+      // The node's text goes on with advice for programs.
+      return signIn(!was ? "" : error.code === "api_key_wrong" ? "No API key of this node has this secret." : `${capital(error.message.split(": ")[0])}.`);
     }
-    $("main").replaceChildren(h("section", {class: "panel"}, empty("The node refuses requests from this page", h("p", {}, error.message))));
+    const willRetry = !(error.status < 500);
+    refill($("main"), h("section", {class: "panel"}, empty(willRetry ? "The node cannot respond now" : "The node refuses requests from this page", h("p", {}, `${capital(error.message)}.`),
+      willRetry ? h("p", {}, "This page will load as soon as the node responds.") : null)));
+    if (willRetry) setTimeout(begin, 2000);
     return;
   }
   if (!me.reads) {
@@ -135,10 +154,11 @@ function setTheme(name) {
 }
 function nextTheme() { setTheme(themes[(themes.indexOf(document.documentElement.dataset.theme) + 1) % themes.length]); }
 
-// linkFor returns the link for a search: to a key, to the user with this ID, or to the users with this name. The page of a key links to a user with the same ID.
+// linkFor returns the link for a search: to a key, to the user with this ID, to the clients at this address, or to the users with this name. The page of a key links to a user with the same ID.
 async function linkFor(text) {
   const [isKey, isUser] = await Promise.all([get(keyPath(text)).then(info => info.last || info.subscribers, () => false), isKnownUser(text)]);
   if (isKey || isUser) return link(isKey ? "key" : "user", text);
+  if (isAddress(text)) return link("connections", "", {address: text});
   const users = await findUsersByName(text);
   return users.length > 1 ? link("connections", "", {name: text}) : users.length ? link("user", users[0]) : link("key", text);
 }
@@ -147,7 +167,7 @@ $("find").addEventListener("submit", async e => {
   e.preventDefault();
   const wanted = trim($("q").value);
   $("q").value = "";
-  if (wanted) location.hash = isAddress(wanted) ? link("connections", "", {address: wanted}) : await linkFor(wanted);
+  if (wanted) location.hash = await linkFor(wanted);
 });
 
 addEventListener("keydown", e => {
@@ -171,14 +191,22 @@ onRefusal(() => {
   signIn(had ? "Your API key has been removed. Sign in with another one." : "");
 });
 
-addEventListener("hashchange", () => show({focus: true}));
+$("skip").addEventListener("click", e => { // The fragment of the URL names the screen, so it must not change.
+  e.preventDefault();
+  $("main").focus();
+});
+addEventListener("hashchange", () => {
+  $("ask").close();
+  show({focus: true});
+});
 addEventListener("unhandledrejection", e => { // of what a button has begun
   if (!(e.reason instanceof Refusal || e.reason instanceof Unreachable || e.reason?.name === "AbortError")) return;
   e.preventDefault();
-  if (e.reason.name !== "AbortError") toast(`Not done: ${e.reason.message}`);
+  if (e.reason.name !== "AbortError") toast(describeFailure(e.reason));
 });
 watch(({lost}) => {
   drawLink();
+  drawRestarts();
   drawMenu();
   if (lost || Date.now() < retryAt || document.body.dataset.signedin !== "yes") return;
   retryAt = Infinity;

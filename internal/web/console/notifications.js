@@ -2,10 +2,11 @@
 
 import {get, userPath} from "./api.js";
 import {empty, h, panel, table} from "./dom.js";
+import {PagedList, upToLimit} from "./pages.js";
 import {link, me} from "./state.js";
 import {time, when} from "./words.js";
 
-const limit = 25;
+const firstLimit = 25;
 
 /**
  * Returns the panels about a user's ban, notifications and mutes. Some of them may be null.
@@ -14,14 +15,15 @@ const limit = 25;
  * @returns {Promise<(HTMLElement | null)[]>}
  */
 export async function notificationPanels(user, signal) {
+  const fetchReport = async limit => ({limit, ...await get(userPath(user, "/notifications"), {limit, titles: String(Boolean(me.admin))}, signal)});
   let report;
   try {
-    report = await get(userPath(user, "/notifications"), {limit, titles: String(Boolean(me.admin))}, signal);
+    report = await fetchReport(firstLimit);
   } catch (error) {
     return [panel("Notifications", null, empty("Not known", error.message))];
   }
   if (!report.keys.length) return [erasurePanel(report), banPanel(report)];
-  return [erasurePanel(report), banPanel(report), messagePanel(report, user), schedulePanel(report, user), mutePanel(report, user)];
+  return [erasurePanel(report), banPanel(report), messagePanel(report, user, fetchReport), schedulePanel(report, user, fetchReport), mutePanel(report, user)];
 }
 
 function erasurePanel({erased}) {
@@ -40,7 +42,12 @@ const keyLink = (key, query) => h("a", {class: "mono", href: link("key", key, qu
 const timeCell = text => h("td", {class: "nowrap", title: text}, when(time(text)));
 
 // On a narrow screen, the cells of such a table stand below each other.
-const cards = (columns, rows) => h("div", {class: "cards"}, table(columns, rows)[0]);
+// The table has the items of those lists of the report that the function listsOf returns.
+function cards({columns, row, nouns, listsOf}, report, fetchReport) {
+  const toPage = r => upToLimit(listsOf(r).flat(), r.more && listsOf(r).some(list => list.length >= r.limit), r.limit);
+  const [list, rows] = table(columns);
+  return [h("div", {class: "cards"}, list), new PagedList({rows, row, nouns, fetchPage: limit => fetchReport(limit).then(toPage)}).begin(toPage(report))];
+}
 
 const sights = {
   unseen: "Not seen", delivered: "Delivered, not seen", seen: "Seen", read: "Read", archived: "Archived", unknown: "Not known",
@@ -72,25 +79,27 @@ function stateCell(state, text, advice) {
     advice ? h("div", {class: "small"}, advice) : null);
 }
 
-function messagePanel({notifications, more}, user) {
+function messagePanel(report, user, fetchReport) {
+  const {notifications, more} = report;
   if (!notifications.length) {
     return panel("Notifications", null, empty("No notifications", "The user's inboxes are empty. For the messages of another key, open that key's page."));
   }
-  const rows = notifications.map(({key, id, time: pushed, title, name, sight, state, text, do: advice}) => h("tr", {},
+  const row = ({key, id, time: pushed, title, name, sight, state, text, do: advice}) => h("tr", {},
     timeCell(pushed),
     h("td", {class: "wrap"}, h("div", {}, h("bdi", {}, title ?? name)), keyLink(key, {id, user})),
     h("td", {class: "nowrap"}, sights[sight] ?? sights.unknown),
-    stateCell(state, text, advice)));
-  const note = more ? h("span", {class: "muted small"}, "the pages of the keys have more") : null;
-  return panel("Notifications", note, cards([["Pushed"], ["Message"], ["In the inbox"], ["Notification"]], rows));
+    stateCell(state, text, advice));
+  const note = more && notifications.length < firstLimit ? h("span", {class: "muted small"}, "the pages of the keys may have more") : null;
+  return panel("Notifications", note, cards({columns: [["Pushed"], ["Message"], ["In the inbox"], ["Notification"]], row, nouns: ["notification", "notifications"], listsOf: r => [r.notifications]}, report, fetchReport));
 }
 
-function schedulePanel({scheduled, cancelled}, user) {
-  const rows = [...scheduled, ...cancelled].map(({key, time: due, text}) => h("tr", {},
+function schedulePanel(report, user, fetchReport) {
+  if (!report.scheduled.length && !report.cancelled.length) return null;
+  const row = ({key, time: due, text}) => h("tr", {},
     timeCell(due),
     h("td", {class: "wrap"}, keyLink(key, {user})),
-    h("td", {class: "wrap"}, text)));
-  return rows.length ? panel("Scheduled and cancelled", null, cards([["Due"], ["Key"], ["Push"]], rows)) : null;
+    h("td", {class: "wrap"}, text));
+  return panel("Scheduled and cancelled", null, cards({columns: [["Due"], ["Key"], ["Push"]], row, nouns: ["push", "pushes"], listsOf: r => [r.scheduled, r.cancelled]}, report, fetchReport));
 }
 
 function mutePanel({keys}, user) {

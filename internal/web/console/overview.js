@@ -4,8 +4,8 @@ import {$, choice, empty, h, icons, isUsed, meter, panel, refill, table, toast} 
 import {call, get} from "./api.js";
 import {ask} from "./ask.js";
 import {charts, History} from "./chart.js";
-import {bytes, capital, count, duration, many, millis, now, rate, since, time, why} from "./words.js";
-import {pulse, watch} from "./pulse.js";
+import {ago, bytes, capital, count, duration, many, millis, now, rate, since, time, why} from "./words.js";
+import {getStatus, pulse, watch} from "./pulse.js";
 import {link, me, node as thisNode} from "./state.js";
 import {firstDay} from "./try.js";
 
@@ -16,8 +16,7 @@ const newsAfter = 2100; // ms until all nodes tell of a change: they look at the
 
 export async function overview({signal, show}) {
   const slowest = () => get("/v1/connections", {show: "slow", limit: 5}, signal);
-  let [status, slow, past] = await Promise.all([get("/v1/status", {}, signal), slowest(), get("/v1/stats", {minutes}, signal)]);
-  me.nodes = status.nodes;
+  let [status, slow, past] = await Promise.all([getStatus(signal), slowest(), get("/v1/stats", {minutes}, signal)]);
   if (await isFirstDay(status, signal)) return firstDay({signal, show});
 
   const verdict = h("div"), incomplete = h("span", {class: "muted small"}), problems = h("div"), nodes = nodeTable(() => setTimeout(() => refresh().catch(() => {}), newsAfter)), clients = h("div"), needs = h("tbody"), ends = h("div");
@@ -35,9 +34,8 @@ export async function overview({signal, show}) {
   let refreshed = 0, begun = Date.now();
   const refresh = async () => {
     begun = Date.now();
-    [status, slow] = await Promise.all([get("/v1/status", {}, signal), slowest()]);
+    [status, slow] = await Promise.all([getStatus(signal), slowest()]);
     if (++refreshed % 12 === 0 || status.missing.join() !== past.missing.join()) past = await get("/v1/stats", {minutes}, signal);
-    me.nodes = status.nodes;
     if (!isUsed($("main"))) draw();
   };
   const timer = setInterval(() => { if (!document.hidden) refresh().catch(() => {}); }, refreshEvery); // the pulse tells if nothing answers
@@ -53,7 +51,7 @@ export async function overview({signal, show}) {
 
   const range = choice("Time shown", [[15, "15 min"], [60, "1 h"], [1440, "24 h"]], minutes, chosen => {
     minutes = chosen;
-    show().then(() => $("main").querySelector(".seg [aria-pressed=true]").focus());
+    show();
   }, "small");
   return {title: "Overview", command: "gopush top", body: [
     h("div", {class: "verdict"}, verdict, h("div", {class: "end"}, incomplete, range)), problems, lines.node, nodes.node,
@@ -62,11 +60,11 @@ export async function overview({signal, show}) {
       panel("Dependencies", null, h("table", {}, needs)))]};
 }
 
-// isFirstDay reports whether the user may try it, nothing is wrong, and no client has ever connected, as far as is known. This page itself connects for moments, and pushes to a key.
+// isFirstDay reports whether the user may try it, nothing is wrong, no message was stored, and no client has ever connected, as far as is known. This page itself connects for moments.
 async function isFirstDay({nodes, problems, missing}, signal) {
   if (!me.admin || nodes.length !== 1 || problems.length || missing.length) return false;
   const [{connections}, day, {keys}] = await Promise.all([get("/v1/connections", {limit: 10}, signal), get("/v1/stats", {minutes: 1440}, signal), get("/v1/keys", {limit: 3}, signal)]);
-  return !connections.some(c => c.keys.length) && day.connections.filter(n => n > 1).length <= 1 && keys.length < 3;
+  return !connections.some(c => c.keys.length) && day.connections.filter(n => n > 1).length <= 1 && keys.length < 3 && !keys.some(k => k.last);
 }
 
 // sayHowItIs answers the first question in a sentence.
@@ -78,7 +76,14 @@ function sayHowItIs(status) {
   const serving = nodes.filter(n => n.state === "serving").length, all = nodes.length + missing.length;
   const connections = nodes.reduce((sum, n) => sum + n.connections, 0);
   const text = all === 1 && serving === 1 ? `The node serves ${many(connections, "connection")}.` : `${serving} of ${many(all, "node")} ${serving === 1 ? "serves" : "serve"} ${many(connections, "connection")}.`;
-  return [h("h1", {class: status.state === "working" ? "" : "bad"}, sentence), h("p", {}, text, status.state === "working" ? " Pushes are stored and delivered." : "")];
+  return [h("h1", {class: status.state === "working" ? "" : "bad"}, sentence), h("p", {}, text, sayWhoStarted(nodes, all))];
+}
+
+// sayWhoStarted names the nodes that have started within the time that the charts show.
+function sayWhoStarted(nodes, all) {
+  const recent = nodes.filter(n => now() - time(n.started) < minutes * 6e4);
+  if (recent.length > 1) return ` ${count(recent.length)} nodes started in the last ${duration(minutes * 6e4)}.`;
+  return recent.map(n => ` ${all === 1 ? "It" : n.name} started ${ago(time(n.started))}.`);
 }
 
 // The screen that shows more about a problem, by its code.
@@ -100,8 +105,8 @@ function nodeTable(changed) {
   const [node, rows] = table([["Node"], ["Connections", "num"], ["Deliveries per second", "num w2"], ["99 % within", "num w2"], ["Queued", "num"], ["CPU", "num w2"],
     ["Memory", "num w2"], ["Share of keys", "num w3"], ["Version", "w3"], ["Up for", "num w3"], ["Actions", "", true]]);
   node.classList.add("nodes");
-  const row = (n, alone) => {
-    const part = n.queued_max_bytes ? n.queued_bytes / n.queued_max_bytes : 0, high = part > 0.8;
+  const row = (n, alone, problems) => {
+    const part = n.queued_max_bytes ? n.queued_bytes / n.queued_max_bytes : 0, high = problems.some(p => p.code === "memory_near_limit" && p.node === n.name);
     const [mark, words] = states[n.state] ?? ["bad", n.state];
     return h("tr", {class: "row"},
       h("td", {class: "nowrap"}, h("span", {class: `state ${mark || (high ? "warn" : "")}`}, h("strong", {}, n.name), h("span", {class: `muted${mark || high ? "" : " w2"}`}, high && !mark ? "low on memory" : words))),
@@ -115,19 +120,20 @@ function nodeTable(changed) {
   };
   const missing = name => h("tr", {class: "row"}, h("td", {class: "nowrap"}, h("span", {class: "state bad"}, h("strong", {}, name), "does not respond")), h("td", {colspan: 10}));
   return {node: panel("Nodes", null, node), draw: status => refill(rows, [...status.nodes, ...status.missing.map(name => ({name, missing: true}))].sort((a, b) => a.name < b.name ? -1 : 1)
-    .map(n => n.missing ? missing(n.name) : row(n, status.nodes.length === 1)))};
+    .map(n => n.missing ? missing(n.name) : row(n, status.nodes.length === 1, status.problems)))};
 }
 
 const drainPath = (n, alone) => ["/v1/drain", alone ? {} : {node: n.name}];
 
 async function drain(shown, alone, changed) {
-  const n = (await get("/v1/status")).nodes.find(({name}) => name === shown.name) ?? shown; // the numbers of this moment
+  const {nodes} = await getStatus(), n = nodes.find(({name}) => name === shown.name) ?? shown; // the numbers of this moment
+  const isLast = !nodes.some(other => other.name !== n.name && other.state === "serving");
   const [path, query] = drainPath(n, alone);
   ask({
     title: `Drain ${n.name}?`, action: `Drain ${n.name}`, request: ["POST", path, query],
     will: [`The node's ${many(n.connections, "connection")} will be asked to reconnect, a few at a time.`,
-      alone ? "There is no other node. Clients can connect again after you cancel the drain or restart the node." : "The clients will reconnect to the other nodes, which take over this node's keys immediately.",
-      "Clients will not miss any stored messages.", "You can cancel the drain as long as the node is running."],
+      isLast ? "No other node is serving. Clients can connect again after you cancel the drain or restart the node." : "The other nodes will take over this node's keys and clients.",
+      "A client that resumes gets the stored messages that it has missed.", "You can cancel the drain as long as the node is running."],
     done: () => { changed(); return `${n.name} is draining.`; },
   });
 }
@@ -135,13 +141,13 @@ async function drain(shown, alone, changed) {
 async function takeBack(n, changed) {
   const [path, query] = drainPath(n, me.nodes.length === 1);
   await call("DELETE", path, {query});
-  toast(`${n.name} accepts clients again.`);
+  toast(`The drain of ${n.name} is cancelled.`);
   changed();
 }
 
 const listSlow = connections => connections.length ? h("table", {}, h("tbody", {}, connections.map(c => h("tr", {class: "row"},
   h("td", {class: "cut"}, c.keys.length ? h("a", {class: "mono", href: link("key", c.keys[0])}, c.keys[0]) : "–"), h("td", {class: "muted nowrap w2"}, c.address), h("td", {class: "muted"}, c.node),
-  h("td", {class: "num"}, `${bytes(c.queued_bytes)} queued`))))) : empty("No slow clients", "All clients read their messages fast enough.");
+  h("td", {class: "num"}, `${bytes(c.queued_bytes)} queued`))))) : empty("No slow clients", "No connection has queued messages.");
 
 function listEnds(closed) {
   const all = Object.entries(closed ?? {}).filter(([, n]) => n > 0).sort(([, a], [, b]) => b - a).slice(0, 6);

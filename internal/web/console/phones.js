@@ -1,6 +1,6 @@
 // The phones of a user, with a button that sends them a test notification.
 
-import {call, get, userPath} from "./api.js";
+import {call, describeFailure, get, userPath} from "./api.js";
 import {empty, h, panel, refill, table, toast} from "./dom.js";
 import {me} from "./state.js";
 import {time, when} from "./words.js";
@@ -22,16 +22,18 @@ export async function phonesPanel(user, signal) {
   rows.setAttribute("aria-live", "polite");
   const draw = results => refill(rows, phones.map(phone => phoneRow(phone, results.find(result => result.id === phone.id))));
   const test = async ({currentTarget: button}) => {
-    button.disabled = true;
+    if (button.ariaDisabled) return;
+    button.ariaDisabled = "true"; // A disabled button would lose the focus.
+    draw([]);
     try {
       draw((await call("POST", userPath(user, "/phones/test"))).results);
     } catch (failure) {
-      toast(`The test has failed: ${failure.message}`);
+      toast(describeFailure(failure));
     }
-    button.disabled = false;
+    button.ariaDisabled = null;
   };
   draw([]);
-  return panel("Phones", h("button", {type: "button", disabled: !me.admin, onclick: test}, "Send a test notification"), list);
+  return panel("Phones", h("button", {type: "button", class: "act", disabled: !me.admin, onclick: test}, "Send a test notification"), list);
 }
 
 function phoneRow(phone, result) {

@@ -1,6 +1,7 @@
 // Knows whether the node answers, and what all nodes do now. The page never claims that something works without an answer.
 
 import {get, listen, onAnswer, Refusal} from "./api.js";
+import {me} from "./state.js";
 import {now, setClock} from "./words.js";
 
 // The node sends something every second, and counts as lost after this many checks without an answer. Checks are counted instead of time,
@@ -9,7 +10,8 @@ const silence = 4;
 let silentChecks = 0;
 
 // pulse is what is known. lost: the node does not answer. heard: when it last did.
-export const pulse = {lost: false, heard: now(), latest: null};
+// restarts: the nodes that have restarted while this page was open, with the time of each.
+export const pulse = {lost: false, heard: now(), latest: null, restarts: new Map()};
 
 const watchers = new Set();
 
@@ -30,6 +32,19 @@ function hear() {
   }
 }
 
+const starts = new Map(); // when each node has started, by its name
+
+// getStatus returns the status report, and notes which nodes there are and which have restarted.
+export async function getStatus(signal) {
+  const status = await get("/v1/status", {}, signal);
+  me.nodes = status.nodes;
+  for (const {name, started} of status.nodes) {
+    if (Date.parse(started) > starts.get(name)) pulse.restarts.set(name, Date.parse(started));
+    starts.set(name, Date.parse(started));
+  }
+  return status;
+}
+
 const pause = ms => new Promise(done => setTimeout(done, ms));
 const visible = () => document.hidden ? new Promise(done => document.addEventListener("visibilitychange", done, {once: true})) : null;
 const signedIn = async () => { while (document.body.dataset.signedin !== "yes") await pause(500); };
@@ -47,7 +62,7 @@ async function beat() {
         setClock(pulse.latest.time);
         hear();
         tell();
-      });
+      }, () => getStatus().catch(() => {})); // A restart may have ended the last stream.
     } catch (error) {
       if (error instanceof Refusal) await poll(); // too many pages have such a stream
     } finally {
@@ -59,7 +74,7 @@ async function beat() {
 
 async function poll() {
   await pause(1000);
-  const status = await get("/v1/status").catch(() => null);
+  const status = await getStatus().catch(() => null);
   if (!status) return;
   const sum = name => status.nodes.reduce((total, node) => total + node[name], 0);
   pulse.latest = {time: status.time, connections: sum("connections"), pushes: sum("pushes"), deliveries: sum("deliveries"), problems: status.problems.length};

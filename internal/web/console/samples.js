@@ -1,6 +1,6 @@
 // Code that runs as it is shown: with this key, this payload and the addresses of this node. docs/start/tutorial.md explains it.
 
-import {apiKey, keyPath} from "./api.js";
+import {apiKey} from "./api.js";
 import {quoted} from "./words.js";
 import {node} from "./state.js";
 
@@ -23,8 +23,9 @@ function value(payload) {
 const secured = location.protocol === "https:";
 const port = location.port || (secured ? "443" : "80");
 
-// pushing returns the samples for backends. expire is in seconds; "": the node's default.
-export function pushing({key, payload, expire}) {
+// pushing returns the samples for backends. expire is in seconds; "": the key's lifetime, which is undefined until the node has reported it.
+export function pushing({key, payload, expire, lifetime}) {
+  const seconds = expire === "" ? lifetime : Number(expire); // XADD has no default.
   const url = `${node.backends}/v1/push/${encodeURIComponent(key)}${expire === "" ? "" : `?expire=${expire}`}`;
   const needsKey = Boolean(apiKey());
   return {
@@ -72,28 +73,28 @@ urlopen(Request(${string(url)},
 urlopen(${string(url)},
         data=${string(payload)}.encode())`,
     ...node.isPublic ? {} : {"redis-cli": `redis-cli ${location.hostname === "127.0.0.1" ? "" : `-h ${location.hostname} `}-p ${port}${secured ? " --tls" : ""}${needsKey ? ` --user backend --pass "$GOPUSH_API_KEY"` : ""} ` +
-      (expire === "0" ? `PUBLISH ${quoted(key)} ${quoted(payload)}` : `XADD ${quoted(key)} EXPIRE ${expire || 604800} '*' msg ${quoted(payload)}`)},
+      (seconds === 0 ? `PUBLISH ${quoted(key)} ${quoted(payload)}` : `XADD ${quoted(key)} ${seconds ? `EXPIRE ${Math.ceil(seconds)} ` : ""}'*' msg ${quoted(payload)}`)},
   };
 }
 
 // starting returns the samples that a new user needs first: the two elements, and a Comet client.
 export function starting({key}) {
   const clients = node.clients ?? new URL("http://HOST:6969");
-  const script = name => `<script type="module" src="${new URL(name, clients)}"></script>`;
   const setup = `<!-- The node needs the settings that "gopush init" writes. -->`;
   const channels = string([key]).replaceAll(">", "\\u003e"); // A key must not end the comment.
   return {
     "Live page": `${setup}
 <!-- Your backend signs TOKEN, a JWT with sub, iat, exp and -->
 <!-- "channels": ${channels}. A push makes the page refresh. -->
-${script("live.js")}
+<!-- Save ${new URL("live-recorder.js", clients)} as a static file of your app. -->
+<script src="/static/live-recorder.js" data-import="${new URL("live.js", clients)}"></script>
 <gopush-live id="live-page" token="TOKEN">
   … whatever your layout renders today …
 </gopush-live>`,
     Bell: `${setup}
 <!-- Your route /live-token returns a JWT with sub, iat and exp. -->
 <!-- To notify the user 42, enter the key inbox:#42 above. -->
-${script("gopush.js")}
+<script type="module" src="${new URL("gopush.js", clients)}"></script>
 <gopush-inbox token-url="/live-token"></gopush-inbox>`,
     "Comet client": (node.needsToken ? tokenNote(node.isPublic ? "//" : "#", key) : "") + (node.isPublic ? cometOverWebSocket(key) : cometOverTCP(key, clients)),
   };
@@ -121,7 +122,7 @@ setInterval(() => socket.send("h"), 30_000); // This is the heartbeat.`;
 
 // tokenNote returns a comment that says how to get a token for key. Its lines begin with sign.
 function tokenNote(sign, key) {
-  return `${sign} TOKEN comes from your backend:\n${sign} curl -X POST ${apiKey() ? `-H "X-API-Key: $GOPUSH_API_KEY" ` : ""}${quoted(node.backends + keyPath(key, "/tokens"))}\n`;
+  return `${sign} TOKEN comes from your backend:\n${sign} curl -X POST ${apiKey() ? `-H "X-API-Key: $GOPUSH_API_KEY" ` : ""}${quoted(`${node.backends}/v1/keys/${encodeURIComponent(key)}/tokens`)}\n`;
 }
 
 // listening returns the samples for apps.

@@ -1,7 +1,7 @@
 // Try it: listen, push, see it arrive, and take the code along.
 
 import {choice, copy, h, refill, toast} from "./dom.js";
-import {call, get, keyPath, listen, Refusal} from "./api.js";
+import {call, describeFailure, get, keyPath, listen, parseJSON, Refusal, segment} from "./api.js";
 import {clock, compareIDs, duration, now, quoted, timeOfID, trim} from "./words.js";
 import {watch} from "./pulse.js";
 import {link, me, node} from "./state.js";
@@ -10,8 +10,16 @@ import {listening as listeningCode, pushing as pushingCode, starting as starting
 // Inbox receives the messages of a key while it listens, and goes on where it stopped.
 class Inbox {
   constructor(key, {changed, arrived, signal}) {
-    Object.assign(this, {key, changed, arrived, signal, state: "off", position: null, stopping: null});
+    Object.assign(this, {key, changed, arrived, signal, state: "off", position: null, stopping: null, lifetime: undefined});
     signal.addEventListener("abort", () => this.stop());
+  }
+
+  // describe learns where the new messages of the key begin, and for how many seconds it stores them.
+  async describe() {
+    const {last, expire} = await get(keyPath(this.key), {}, this.signal);
+    this.position ??= last ?? "0";
+    this.lifetime = expire;
+    this.become(this.state);
   }
 
   stop() {
@@ -30,9 +38,9 @@ class Inbox {
     this.become("connecting");
     while (!stopping.signal.aborted) {
       try {
-        this.position ??= (await get(keyPath(this.key), {}, stopping.signal)).last ?? "0";
+        await this.describe();
         const began = now();
-        await listen(`/v1/sub/${encodeURIComponent(this.key)}`, {after: this.position}, stopping.signal, event => this.take(event, began), () => this.become("listening"));
+        await listen(`/v1/sub/${segment(this.key)}`, {after: this.position}, stopping.signal, event => this.take(event, began), () => this.become("listening"));
         this.reason = "";
       } catch (error) {
         if (stopping.signal.aborted) return;
@@ -50,21 +58,26 @@ class Inbox {
   }
 
   take({event, data}, began) {
-    const message = JSON.parse(data);
+    const message = parseJSON(data);
     if (event === "gap" || event === "end" || !message.id) return;
     if (compareIDs(message.id, this.position) > 0) this.position = message.id;
     this.arrived(message, timeOfID(message.id) < began);
   }
 }
 
+// describeLifetime says how long a key stores the messages whose pushes do not choose that.
+const describeLifetime = seconds => seconds === undefined ? "The key's default" : `Default: ${seconds ? `stored for ${duration(seconds * 1000)}` : "not stored"}`;
+
 // playground returns the parts of the screen.
 function playground({signal, key = "demo"}) {
   const pushed = new Map(), early = new Map(); // pushes of this page, and messages that came before the answer to their push; by ID
-  let seen = false, caughtUp = false, inbox;
+  const inboxes = new Map(); // by key, so that each goes on where it stopped
+  let seen = false, caughtUp = false, inbox, typing;
   const list = h("ul", {class: "inbox", "aria-live": "polite", "aria-label": "What arrives"}), goals = h("ol", {class: "goals"}), state = h("span", {class: "state off"});
-  const keyInput = h("input", {id: "key", value: key, spellcheck: "false", autocomplete: "off", oninput: () => drawCode()});
+  const keyInput = h("input", {id: "key", value: key, spellcheck: "false", autocomplete: "off", oninput: () => changeKey(), onkeydown: e => { if (e.key === "Enter" && me.admin && inbox.state === "off") begin(); }});
+  const byDefault = h("option", {value: ""});
   const payload = h("textarea", {id: "payload", rows: 3, spellcheck: "false", oninput: () => drawCode()}, '{"text": "Hello"}');
-  const expire = h("select", {"aria-label": "How long it is stored", onchange: () => drawCode()}, h("option", {value: ""}, "Stored for 7 days"), h("option", {value: "3600"}, "Stored for an hour"), h("option", {value: "0"}, "Not stored"));
+  const expire = h("select", {"aria-label": "How long it is stored", onchange: () => drawCode()}, byDefault, h("option", {value: "3600"}, "Stored for an hour"), h("option", {value: "0"}, "Not stored"));
   const toggle = h("button", {type: "button", disabled: !me.admin, onclick: () => inbox.state === "off" ? begin() : inbox.stop()});
   const chosenKey = () => trim(keyInput.value);
 
@@ -72,17 +85,18 @@ function playground({signal, key = "demo"}) {
     const off = inbox.state === "off";
     toggle.textContent = off ? "Listen" : "Stop";
     toggle.className = off ? "primary" : "";
-    keyInput.readOnly = !off;
+    byDefault.textContent = describeLifetime(inbox.lifetime);
+    drawCode();
     state.className = `state ${inbox.state === "listening" ? "" : "off"}`;
     state.textContent = {off: "not listening", connecting: "connecting", listening: "listening"}[inbox.state];
     refill(goals, [["Listen to a key", seen || inbox.state === "listening"], ["Push, and see it arrive", seen], ["Stop, push, listen again: nothing is missed", caughtUp]].map(([text, done], i) => h("li", {"data-n": i + 1, class: done ? "done" : ""}, text, done ? h("span", {class: "hidden"}, " (done)") : null)));
-    if (!seen) refill(list, h("li", {class: "empty"}, !me.admin ? h("p", {}, h("strong", {}, "Your API key is read-only"), "To push and to see payloads, sign in with an API key from the api_keys setting. You can still copy the example code.")
+    if (!list.querySelector(".text")) refill(list, h("li", {class: "empty"}, !me.admin ? h("p", {}, h("strong", {}, "Your API key is read-only"), "To push and to see payloads, sign in with an API key from the api_keys setting. You can still copy the example code.")
       : off ? h("p", {}, h("strong", {}, "Not listening"), "Stored messages that are pushed now will arrive when you listen again.") : h("p", {}, h("strong", {}, inbox.state === "listening" ? "Listening" : "Connecting"), inbox.state === "connecting" && inbox.reason || "Push a message, and it will appear here.")));
   };
 
   const times = (push, here) => `${push.stored ? "stored" : "sent"} after ${duration(push.answered - push.began)}, received after ${duration(here - push.began)}`;
   const arrived = (message, old) => {
-    if (!seen) list.replaceChildren();
+    list.querySelector(".empty")?.remove();
     seen = true;
     const here = performance.now(), push = pushed.get(message.id), missed = push ? push.missed : old;
     caughtUp ||= missed;
@@ -92,36 +106,56 @@ function playground({signal, key = "demo"}) {
     while (list.children.length > 100) list.lastChild.remove();
     draw();
   };
+  const inboxOf = key => inboxes.get(key) ?? inboxes.set(key, new Inbox(key, {changed: draw, arrived, signal})).get(key);
+  const describe = () => { if (inbox.key) inbox.describe().catch(() => {}); }; // A push or a subscription reports the failure.
+  const changeKey = () => {
+    if (inbox.key === chosenKey()) return;
+    inbox.stop();
+    inbox = inboxOf(chosenKey());
+    list.replaceChildren();
+    draw();
+    clearTimeout(typing);
+    typing = setTimeout(describe, 250);
+  };
+  const lacksKey = () => {
+    if (inbox.key) return false;
+    toast("Enter a key.");
+    keyInput.focus();
+    return true;
+  };
   const begin = () => {
-    if (!chosenKey()) return keyInput.focus();
+    if (lacksKey()) return;
     if (location.hash.startsWith("#/try")) history.replaceState(null, "", link("try", "", {key: chosenKey()}));
-    if (inbox?.key !== chosenKey()) inbox = new Inbox(chosenKey(), {changed: draw, arrived, signal});
     inbox.start();
   };
   const push = async () => {
-    const began = performance.now(), missed = inbox.state === "off";
+    if (lacksKey()) return;
+    const target = inbox, missed = inbox.state === "off";
     try {
-      const {id, stored, subscribers} = await call("POST", `/v1/push/${encodeURIComponent(chosenKey())}`, {query: {expire: expire.value}, body: payload.value, signal});
+      if (target.position === null) await target.describe(); // Otherwise it would begin after this message.
+      const began = performance.now();
+      const {id, stored, subscribers} = await call("POST", `/v1/push/${segment(target.key)}`, {query: {expire: expire.value}, body: payload.value, signal});
       const push = {began, missed, answered: performance.now(), stored}, came = early.get(id);
       pushed.set(id, push);
       if (came) came.note.textContent = times(push, came.here);
-      if (inbox.state !== "listening") toast(stored ? "Stored. It arrives when you listen again." : subscribers ? "Sent, and not stored." : "The message was dropped, because it was not stored and no client was listening.");
+      if (target.state !== "listening") toast(stored ? "Stored. It arrives when you listen again." : subscribers ? "Sent, and not stored." : "The message was dropped, because it was not stored and no client was listening.");
     } catch (error) {
-      if (!signal.aborted) toast(`Not pushed: ${error.message}`);
+      if (!signal.aborted) toast(describeFailure(error));
     }
   };
-  payload.addEventListener("keydown", e => { if (e.key === "Enter" && (e.ctrlKey || e.metaKey)) push(); });
+  payload.addEventListener("keydown", e => { if (e.key === "Enter" && (e.ctrlKey || e.metaKey) && me.admin) push(); });
 
   const first = codePanel("Add it to your app"), backend = codePanel("Push from your backend"), app = codePanel("Other clients");
   const drawCode = () => {
-    first.draw(startingCode({key: chosenKey()}));
-    backend.draw(pushingCode({key: chosenKey(), payload: payload.value, expire: expire.value}));
-    app.draw(listeningCode({key: chosenKey()}));
+    const key = inbox.key || "KEY";
+    first.draw(startingCode({key}));
+    backend.draw(pushingCode({key, payload: payload.value, expire: expire.value, lifetime: inbox.lifetime}));
+    app.draw(listeningCode({key}));
   };
-  drawCode();
-  inbox = new Inbox(key, {changed: draw, arrived, signal});
+  inbox = inboxOf(chosenKey());
   draw();
-  if (me.admin) inbox.start();
+  if (me.admin && inbox.key) inbox.start();
+  else describe();
   return [goals, h("div", {class: "try"},
     h("section", {class: "panel", "aria-label": "Listen and push"}, h("header", {}, h("h2", {}, "Listen and push"), h("span", {class: "end small"}, state)),
       h("div", {class: "field"}, h("label", {for: "key"}, "Key"), h("div", {class: "line"}, keyInput, toggle)),
@@ -136,6 +170,7 @@ function codePanel(title) {
   let samples = {}, chosen = "";
   const show = () => code.replaceChildren(...samples[chosen].split("\n").flatMap((line, i) => [i ? "\n" : "", /^\s*(#|\/\/|<!--)/.test(line) ? h("span", {class: "c"}, line) : line]));
   const draw = given => {
+    if (JSON.stringify(given) === JSON.stringify(samples)) return; // The user may be selecting the text.
     samples = given;
     if (!chosen) {
       chosen = Object.keys(samples)[0];
@@ -150,16 +185,20 @@ function codePanel(title) {
 export function tryIt({query, signal}) {
   const key = query.get("key") ?? "demo";
   return {title: "Try it", command: `gopush sub ${quoted(key)}`, body: [
-    h("div", {class: "verdict"}, h("div", {}, h("h1", {}, "Try it"), h("p", {}, "This page pushes real messages. The node stores each message and then sends it to all subscribers of the key."))), ...playground({signal, key})]};
+    h("div", {class: "verdict"}, h("div", {}, h("h1", {}, "Try it"), h("p", {}, "This page pushes real messages, which all subscribers of the key receive."))), ...playground({signal, key})]};
 }
 
 // firstDay is the overview until the first client connects: push something, see it arrive.
 export function firstDay({signal, show}) {
+  const ready = "Running, and ready for a first message";
   // The announcement has its place from the start. Otherwise it would move the buttons below it, and
   // a click on one of them could be lost.
   const next = h("p", {class: "pending"}, "A client has connected. ", h("button", {type: "button", class: "quiet", onclick: () => show({focus: true})}, "See the overview"));
   const where = node.clients ? `Clients connect to ${node.clients.host}, backends to ${node.backends.replace("http://", "")}.` : "";
-  watch(async ({latest}) => {
+  const heading = h("h1", {}, ready);
+  watch(async ({latest, lost}) => {
+    refill(heading, lost ? "Not known: the node does not respond" : ready);
+    if (!lost && latest?.problems) return show();
     if (!next.classList.contains("pending") || !(latest?.connections > 1)) return;
     // That count includes backends and the spare connections of browsers, so look for subscribers.
     // This page is one of them.
@@ -167,5 +206,5 @@ export function firstDay({signal, show}) {
     if (found?.connections.filter(c => c.keys.length).length > 1) next.classList.remove("pending");
   }, signal);
   return {title: "Overview", command: "gopush sub demo", body: [
-    h("div", {class: "verdict"}, h("div", {}, h("h1", {}, "Running, and ready for a first message"), h("p", {}, `One node, no client yet. ${where}`), next)), ...playground({signal})]};
+    h("div", {class: "verdict"}, h("div", {}, heading, h("p", {}, where), next)), ...playground({signal})]};
 }

@@ -78,8 +78,14 @@ const reasons = {
 export const protocols = {tcp: "TCP", websocket: "WebSocket", centrifuge: "Centrifuge", pusher: "Pusher", redis: "Redis", stream: "HTTP stream", live: "Live page", http: "HTTP"};
 export const speaks = c => protocols[c] ?? (c || "–");
 
+// without says which nodes a response lacks.
+export const without = missing => `without ${missing.join(", ")}, which did not respond`;
+
 // isAddress tells an IP address, with a port or a network's bits if there are some, from a key.
-export const isAddress = text => /^\d{1,3}(\.\d{1,3}){3}(:\d+|\/\d+)?$/.test(text) || /^\[?[0-9a-f]*:[0-9a-f:]+(%\w+)?(\]:\d+|\]|\/\d+)?$/i.test(text);
+export function isAddress(text) {
+  const v4 = /^(\d{1,3}(?:\.\d{1,3}){3})(?::\d+|\/\d+)?$/.exec(text), v6 = /^\[?([0-9a-f:.]+)(?:%\w+)?(?:\]:\d+|\]|\/\d+)?$/i.exec(text);
+  return Boolean(v4 ? URL.canParse(`http://${v4[1]}`) : v6 && URL.canParse(`http://[${v6[1]}]`));
+}
 
 // quoted returns text as one word of a shell.
 export const quoted = text => /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
