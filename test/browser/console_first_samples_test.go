@@ -49,6 +49,10 @@ func consoleElementSamples(t *testing.T, b *browser) {
 	p.click("Stop")
 	p.fill("#key", awkwardKey)
 	live, bell := p.codeSample(firstSamples, "Live page"), p.codeSample(firstSamples, "Bell")
+	manualTag, _, _ := strings.Cut(testkit.DocsBlock(t, "docs/features/live.md", "html"), "\n")
+	if tag := strings.Replace(manualTag, "/gopush/", n.PublicURL("/"), 1); !strings.Contains(live, tag) {
+		t.Errorf("the sample lacks the manual's tag %s:\n%s", tag, live)
+	}
 
 	sign := func(keys ...string) string {
 		claims := jwt.MapClaims{"sub": "42", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(), "channels": keys}
@@ -58,6 +62,11 @@ func consoleElementSamples(t *testing.T, b *browser) {
 	var version atomic.Int32
 	mux := http.NewServeMux()
 	mux.HandleFunc("/live-token", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, sign()) })
+	recorder := testkit.DoHTTP(t, "GET", n.PublicURL("/live-recorder.js"), "").Body
+	mux.HandleFunc("/static/live-recorder.js", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/javascript")
+		_, _ = io.WriteString(w, recorder)
+	})
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		page := strings.NewReplacer(`"TOKEN"`, sign(awkwardKey), "… whatever your layout renders today …", fmt.Sprint("version ", version.Load()))
 		_, _ = io.WriteString(w, `<!doctype html><meta charset="utf-8">`+page.Replace(live)+bell)

@@ -14,7 +14,7 @@ import (
 func consoleSimulatedReceipts(t *testing.T, b *browser) {
 	console := serveTroubledConsole(t, testkit.StartNode(t))
 	p := b.openConsoleTab(t, console+"/#/key/user-42")
-	for _, want := range []string{"read marker", "nothing yet", "10,000+", "token 9f86d081884c7d65", "only the first 4"} {
+	for _, want := range []string{"read marker", "nothing yet", "10,000+", "token 9f86d081884c7d65", "More receipts"} {
 		p.awaitText(`[aria-label="Receipts"]`, want)
 	}
 	p.awaitText(`[aria-label="Web Push subscriptions"]`, "fcm.googleapis.com")

@@ -137,7 +137,7 @@ func consoleSupport(t *testing.T, b *browser) {
 	}
 	p.expectClicks(1)
 	p.fill("main input", "other")
-	p.awaitText("tbody", "No actions are recorded for other")
+	p.awaitText("tbody", "No actions are recorded for the key \u2068other")
 	p.expectClean(n.AdminURL(""))
 }
 
@@ -153,9 +153,12 @@ func consoleDrain(t *testing.T, b *browser) {
 	p.await(`/[23] connections will be asked to reconnect/.test(document.querySelector("dialog").innerText)`)
 	p.click("Drain n1")
 	p.awaitText(".nodes", "draining")
+	p.awaitText("h1", "Failing")
+	p.awaitText(".problems", "No node is ready for clients")
 	p.expectClicks(2)
 	p.click("Cancel drain of n1")
 	p.awaitText(".nodes", "serving")
+	p.awaitText("h1", "Working")
 	p.expectClicks(1)
 	p.expectClean(n.AdminURL(""))
 }
@@ -276,9 +279,9 @@ func consoleClickDuringRefresh(t *testing.T, b *browser) {
 				sent++;
 				await held.promise;
 				const response = await send(url, {...options, signal: null});
-				const value = await response.json();
+				const value = await response.text();
 				answered++;
-				return {ok: true, json: async () => value};
+				return {ok: true, text: async () => value};
 			}
 			return send(url, options);
 		};

@@ -22,7 +22,7 @@ func TestConsole(t *testing.T) {
 		"simulated receipts": consoleSimulatedReceipts, "receipts": consoleReceipts, "phones": consolePhones, "notifications": consoleNotifications, "stream": consoleStream, "event names": consoleEventNames,
 		"click during a refresh": consoleClickDuringRefresh, "nginx": consoleBehindNginx, "single sign-on": consoleBehindSingleSignOn,
 		"rewritten host": consoleWithRewrittenHost, "first client": consoleFirstClient, "names": consoleNames, "samples with tokens": consoleSamplesWithTokens,
-		"elements": consoleElementSamples, "comet": consoleCometSamples,
+		"elements": consoleElementSamples, "comet": consoleCometSamples, "paging": consolePaging, "phones without tests": consolePhonesWithoutTests,
 	} {
 		t.Run(name, func(t *testing.T) { forEachBrowser(t, test) })
 	}
