@@ -74,8 +74,8 @@ func consolePhones(t *testing.T, b *browser) {
 func consolePhonesWithoutTests(t *testing.T, b *browser) {
 	services := testkit.StartPhoneServices(t)
 	n := testkit.StartNode(t, append(services.Flags(), "--api-keys-on-loopback=false", "--api-keys-read", "ops:"+consoleSecret)...)
-	token := registerPhone(n, "ios")
 	mustSend(t, "DELETE", n.AdminURL("/v1/users/42/tokens"), "")
+	token := registerPhone(n, "ios")
 	p := b.openConsoleTab(t, n.AdminURL("/#/user/42"))
 	p.click("Send a test notification")
 	p.awaitText(phonesPanel, "revoked")

@@ -72,7 +72,7 @@ export class PagedList {
     const visible = [...items.values()].slice(0, this.#hidesRows() ? this.atFirst : Infinity);
     const hasMore = next || visible.length < items.size;
     refill(this.rows, visible.length || !this.none ? visible.map(item => this.row(item)) : this.#wideRow(this.none()));
-    refill(this.foot, h("span", {}, isCut && !hasMore ? `Only ${count(visible.length)} ${several} can be listed` : many(visible.length, one, several)),
+    refill(this.foot, h("span", {}, isCut && !hasMore ? `Only ${count(visible.length)} ${several} can be listed` : `${many(visible.length, one, several)}${hasMore ? " so far" : ""}`),
       missing.length ? h("span", {class: "warn"}, `· ${without(missing)}`) : null,
       hasMore ? h("span", {class: "end"}, h("button", {type: "button", onclick: () => this.#more()}, `More ${several}`)) : null);
     this.foot.hidden = !hasMore && !missing.length && items.size < 10;

@@ -86,7 +86,7 @@ export function starting({key}) {
     "Live page": `${setup}
 <!-- Your backend signs TOKEN, a JWT with sub, iat, exp and -->
 <!-- "channels": ${channels}. A push makes the page refresh. -->
-<!-- Save ${new URL("live-recorder.js", clients)} as a static file of your app. -->
+<!-- Your app serves a copy of ${new URL("live-recorder.js", clients)}. -->
 <script src="/static/live-recorder.js" data-import="${new URL("live.js", clients)}"></script>
 <gopush-live id="live-page" token="TOKEN">
   … whatever your layout renders today …
