@@ -122,7 +122,8 @@ func (l *listing) apply(changes []gateway.Notice) {
 		i, isListed := l.search(change.Member.Client)
 		if isListed {
 			user := l.members[i].User
-			if l.users[user]--; l.users[user] == 0 {
+			l.users[user]--
+			if l.users[user] == 0 {
 				delete(l.users, user)
 			}
 			l.members = slices.Delete(l.members, i, i+1)

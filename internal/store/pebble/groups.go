@@ -149,7 +149,8 @@ func (c *commit) deleteEntries(prefix, first []byte, n int64) error {
 		if err := c.delete(iter.Key()); err != nil {
 			return err
 		}
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			break // Many deleted entries may follow, and Next would step over all of them.
 		}
 	}
