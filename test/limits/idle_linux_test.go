@@ -18,9 +18,9 @@ func TestIdleNodeRarelyWakes(t *testing.T) {
 	const limit = 50
 	n := testkit.StartNode(t)
 	testkit.Eventually(t, fmt.Sprintf("the node's threads wake at most %d times in a second", limit), func() bool {
-		before, began := countSleeps(n.PID()), time.Now()
+		before, began := countSleeps(n.Cmd.Process.Pid), time.Now()
 		time.Sleep(time.Second) // the period in which the test counts
-		rate := float64(countSleeps(n.PID())-before) / time.Since(began).Seconds()
+		rate := float64(countSleeps(n.Cmd.Process.Pid)-before) / time.Since(began).Seconds()
 		t.Logf("%.0f wake-ups a second", rate)
 		return before > 0 && rate <= limit
 	})
