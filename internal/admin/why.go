@@ -111,7 +111,8 @@ func (e *explainer) serveWhy(r *http.Request) (any, error) {
 	}
 	page := outcomePage{limit: limit, before: math.MaxInt64}
 	if q.Has("before") {
-		if page.before, err = message.ParseID(q.Get("before")); err != nil || q.Has("id") {
+		page.before, err = message.ParseID(q.Get("before"))
+		if err != nil || q.Has("id") {
 			return nil, web.BadParameter("before is a message ID, such as 1797964219429-7236, and cannot be combined with id")
 		}
 	}
