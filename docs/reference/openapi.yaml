@@ -1943,7 +1943,6 @@ components:
           description: >-
             The ID after which a page subscribes so that it misses nothing. Request it before you read the page's data.
             Unlike last, it exists for a key without messages, and stays usable after a loss in the store.
-            Nodes before version 0.10.0 omit it.
           type: string
           pattern: ^\d+-\d+$
         expire:

@@ -247,7 +247,7 @@ func parseEntry(b []byte) (e entry, err error) {
 	case kindRefusal:
 		e.reason, e.protocol, e.count = r.byte(), r.byte(), uint32(r.uvarint())
 		e.token, e.address = r.uint32(), r.address()
-		if len(r.b) > 0 { // the first version did not write this field
+		if len(r.b) > 0 { // older records end before this field
 			e.spanMillis = uint32(r.uvarint())
 		}
 		e.user = r.name()

@@ -1121,7 +1121,7 @@ export interface components {
             /** @description The number of stored messages, including expired ones that await their removal */
             stored: number;
             last?: components["schemas"]["MessageID"];
-            /** @description The ID after which a page subscribes so that it misses nothing. Request it before you read the page's data. Unlike last, it exists for a key without messages, and stays usable after a loss in the store. Nodes before version 0.10.0 omit it. */
+            /** @description The ID after which a page subscribes so that it misses nothing. Request it before you read the page's data. Unlike last, it exists for a key without messages, and stays usable after a loss in the store. */
             position?: string;
             /**
              * Format: double
