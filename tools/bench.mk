@@ -28,7 +28,7 @@ bench-peers: build bin/gopush-bench bin/nats-server bin/centrifuge bin/durable-s
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' run
 
 SUBSCRIBERS ?= 1000000
-bench-million: build bin/million ## Hold a million SUBSCRIBERS on one node in an emulated machine, and print its memory (needs Debian and 13 GB of memory; about 40 minutes)
+bench-million: build bin/million ## Hold a million SUBSCRIBERS on one node in an emulated machine, and print its memory (needs Debian and 13 GB of memory; about 30 minutes)
 	@sh tools/deps.sh million
 	sh tools/million/run.sh $(SUBSCRIBERS)
 
