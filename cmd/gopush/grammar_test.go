@@ -1,9 +1,14 @@
 package main
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/alecthomas/kong"
+
+	"gopush/internal/config"
 )
 
 func TestACommandPreparesOnlyItsOwnFlags(t *testing.T) {
@@ -32,6 +37,32 @@ func TestACommandPreparesOnlyItsOwnFlags(t *testing.T) {
 		if got := prepared(name); !slices.Equal(got, want) {
 			t.Errorf("gopush %s prepares %v, want %v", name, got, want)
 		}
+	}
+}
+
+func TestACommandReadsTheLocalConfigOnce(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile(localConfig, []byte(`admin = ["127.0.0.1:7001"]`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	line, local, _ := commandLine{"push", "k", "1"}.withLocalConfig()
+	if err := os.Remove(localConfig); err != nil {
+		t.Fatal(err)
+	}
+
+	c, _, err := line.parse(kong.Bind(local))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := "http://127.0.0.1:7001"; c.Push.Addr != want {
+		t.Errorf("the command calls %s, want %s", c.Push.Addr, want)
+	}
+}
+
+func TestCommandsKnowTheDefaultAdminListener(t *testing.T) {
+	t.Parallel()
+	if want := config.Default().Admin[0].HostPort; defaultAdminAddr != want {
+		t.Errorf("defaultAdminAddr = %s, want %s", defaultAdminAddr, want)
 	}
 }
 
