@@ -23,11 +23,14 @@ type Result struct {
 
 // PushAll pushes any number of messages and returns a result for each, in order. Messages to the
 // same key are stored in order: if one fails, the later messages to that key are not pushed
-// (CodeSkipped). Like Push, PushAll retries stored messages that were not acknowledged. The
-// returned error concerns the call as a whole.
+// (CodeSkipped). Like Push, PushAll retries stored messages that were not acknowledged.
+//
+// Check the Err of each result, even if the returned error is nil. That error only reports an
+// invalid list, or that the first request has failed as a whole.
 //
 // A list that does not fit into one request is sent in several, one after the other. If a later
-// request fails as a whole, its messages have that error, and all following ones are skipped.
+// request fails as a whole, also because ctx ends, its messages have that error, and all following
+// ones are skipped.
 func (p *Publisher) PushAll(ctx context.Context, pushes []Push) ([]Result, error) {
 	if len(pushes) == 0 {
 		return nil, nil
