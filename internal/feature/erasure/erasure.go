@@ -32,6 +32,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -118,6 +119,8 @@ type Service struct {
 	cfg     Config
 	barrier peers.Command[struct{}, struct{}] // see AwaitWork
 	overdue atomic.Pointer[overdueJob]
+
+	wholePage sync.Mutex // held by the one request that erases all keys of a page at once
 }
 
 // New returns a Service, and adds its queue to cfg.Jobs. Call it before the cluster runs.

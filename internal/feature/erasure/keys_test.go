@@ -2,8 +2,13 @@ package erasure
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -51,4 +56,44 @@ func TestLeaderKeepsAPushThatArrivesDuringTheDeletion(t *testing.T) {
 	if !slices.Equal(k.ids, []int64{3}) || len(k.groups) > 0 {
 		t.Errorf("the key has the messages %v and the groups %v, want only the message 3", k.ids, k.groups)
 	}
+}
+
+// slowKicks counts the calls of Kick in progress, each of which takes a second.
+type slowKicks struct {
+	Keys
+	running atomic.Int64
+}
+
+func (k *slowKicks) Kick(context.Context, string, ...uint64) (int, error) {
+	k.running.Add(1)
+	defer k.running.Add(-1)
+	time.Sleep(time.Second)
+	return 0, nil
+}
+
+func TestOnlyOneRequestErasesAWholePageAtOnce(t *testing.T) {
+	withFixture(t, func(f *fixture) {
+		kicks := &slowKicks{Keys: f.cfg.Keys}
+		f.cfg.Keys = kicks
+		var keys []string
+		for i := range keysPerPage {
+			keys = append(keys, fmt.Sprint("key", i))
+		}
+
+		for _, requests := range []int{3, 1} {
+			var wg sync.WaitGroup
+			for range requests {
+				wg.Go(func() {
+					if err := f.erasePage(f.ctx, &job{isInRequest: true}, keys); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			synctest.Wait()
+			if got, want := int(kicks.running.Load()), keysPerPage+(requests-1)*parallelKeys; got != want {
+				t.Errorf("%d requests work on %d keys at once, want %d", requests, got, want)
+			}
+			wg.Wait()
+		}
+	})
 }
