@@ -313,3 +313,15 @@ func TestConsoleOnCrowdedNode(t *testing.T) {
 		})
 	})
 }
+
+func TestConsoleExplainsAMessageBesideALongList(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		n := testkit.StartNode(t)
+		n.PushBatch("k", 50)
+		p := b.openConsoleTab(t, n.AdminURL("/#/key/k"))
+		p.resize(1100, 700)
+		p.pressOn(".messages li:last-child button")
+		p.awaitText(".why", "Pushed")
+		p.expectValue(`document.querySelector(".why").getBoundingClientRect().top > 0`, "true")
+	})
+}
