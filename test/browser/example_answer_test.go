@@ -229,9 +229,11 @@ func TestAnswerExampleKeepsTheQuestion(t *testing.T) {
 func TestAnswerExampleSaysThatItsTextIsFixed(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		p := b.newTab(t)
-		p.resize(1000, 720)
+		p.resize(360, 500)
 		p.navigate(startExample(t, "answer", "MODEL_URL="))
 		p.awaitText("#model", "every answer is a fixed text")
+		p.await(`document.querySelector("#welcome h2").getBoundingClientRect().top > 100`)
+		p.resize(1000, 720)
 		p.ask("What happens if I press Stop?")
 		p.awaitText(".answer", "This is a fixed text, and no model has read your question.")
 		if !*screenshots {
@@ -261,6 +263,7 @@ func TestAnswerRecipe(t *testing.T) {
 		ask := func() *modelRequest {
 			p.navigate(s.url + "/ask.html")
 			p.fill("[name=question]", "Count")
+			p.expectSecondClickIgnored("form button")
 			p.click("Ask")
 			p.awaitText("#answer", "1 2 3 ")
 			return model.next()

@@ -81,6 +81,7 @@ func TestChatExample(t *testing.T) {
 		ben.awaitList("#messages li:first-child .name", "Ada")
 
 		ben.awaitList("#members button")
+		ada.expectSecondClickIgnored(`[aria-label="Remove Cleo"]`)
 		ada.click("Remove Ben")
 		ben.awaitText("#sign-in-problem", "removed from the chat")
 		ada.awaitList("#members .name", "Ada", "Cleo")

@@ -146,6 +146,18 @@ func TestInboxExampleSendsOnceForADoubleClick(t *testing.T) {
 	})
 }
 
+func TestInboxExampleReportsALostConnectionOnlyWhileItLasts(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		network := testkit.NewFaultProxy(t, strings.TrimPrefix(startExample(t, "inbox"), "http://"))
+		p := b.browse(t, "http://"+network.Addr())
+		p.awaitText("#receipts", "has read everything")
+		network.Cut()
+		p.awaitText("main", "There is no connection.")
+		network.Release()
+		p.await(`!document.body.innerText.includes("There is no connection.")`)
+	})
+}
+
 // React's development build needs several times the processor time for a burst of notifications.
 func TestInboxExampleHasReactsProductionBuild(t *testing.T) {
 	t.Parallel()

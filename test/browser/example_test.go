@@ -86,6 +86,13 @@ func (p *tab) doubleClickWith(name string, pause int) {
 	p.perform("pointer", down, up, jsonObject{"type": "pause", "duration": pause}, down, up)
 }
 
+// expectSecondClickIgnored sends a button only the second click of a double click. A real first
+// click would change the page at an unknown time.
+func (p *tab) expectSecondClickIgnored(selector string) {
+	p.t.Helper()
+	p.expectValue(fmt.Sprintf(`document.querySelector(%s).dispatchEvent(new MouseEvent("click", { detail: 2, cancelable: true }))`, quoteJS(selector)), "false")
+}
+
 // pressOn gives an element the focus, and presses Enter.
 func (p *tab) pressOn(selector string) {
 	p.t.Helper()

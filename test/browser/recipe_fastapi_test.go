@@ -58,6 +58,7 @@ func TestFastAPIRecipe(t *testing.T) {
 		ask := func() {
 			p.navigate(s.url)
 			p.fill("[name=question]", "Count")
+			p.expectSecondClickIgnored("form button")
 			p.click("Ask")
 			p.awaitText("#answer", "1 2 3 ")
 		}

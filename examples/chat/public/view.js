@@ -108,7 +108,8 @@ export function drawMembers(members, findRemove) {
         const button = element("button", "", "Remove");
         button.id = `remove-${person.user}`;
         button.ariaLabel = `Remove ${person.name}`;
-        button.onclick = remove;
+        // The second click of a double click would hit the next member, who has moved up.
+        button.onclick = (event) => event.detail < 2 && remove();
         item.append(button);
       }
       return item;

@@ -79,6 +79,6 @@ document
   .querySelectorAll("section")
   .forEach((section) => section.dataset.device && toggleApp(section));
 for (;;) {
-  await showReport().catch(showProblem);
+  await showReport().catch((error) => byID("receipts").replaceChildren(error.message));
   await new Promise((resolve) => setTimeout(resolve, 500));
 }
