@@ -76,21 +76,25 @@ func (s *Service) List(ctx context.Context, q positions.Query) (receipts []Recei
 	for _, r := range page.Receipts {
 		lowest = min(lowest, r.Acknowledged)
 	}
-	recent, err := s.outlineOf(ctx, q.Key, need{after: lowest, limit: fullCount})
+	o, err := s.outlineOf(ctx, q.Key, need{after: lowest, limit: fullCount})
 	if err != nil {
 		return nil, "", err
 	}
+	recent := newTally(&o, s.now())
 	// A user may have marked an older message as unread.
-	readWhole := sync.OnceValues(func() (outline, error) { return s.outlineOf(ctx, q.Key, need{limit: fullCount}) })
+	readWhole := sync.OnceValues(func() (*tally, error) {
+		whole, err := s.outlineOf(ctx, q.Key, need{limit: fullCount})
+		return newTally(&whole, s.now()), err
+	})
 	receipts = make([]Receipt, len(page.Receipts))
 	err = s.cfg.Positions.VisitMarks(ctx, q.Key, page.Receipts, func(i int, marks positions.Marks) (err error) {
 		position := page.Receipts[i]
 		position.Marks = marks
-		r, o := s.newReader(position), recent
+		r, t := s.newReader(position), recent
 		if r.floor < lowest && r.floor < o.after {
-			o, err = readWhole()
+			t, err = readWhole()
 		}
-		receipts[i] = r.count(&o, fullCount)
+		receipts[i] = t.count(&r)
 		receipts[i].Marks = nil
 		return err
 	})
