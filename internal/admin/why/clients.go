@@ -170,6 +170,10 @@ func (f *Facts) mayConcern(r *records.Record) bool {
 // the connections of these clients, and for each the token to which it belongs. A device on TCP
 // cannot name itself when it subscribes, but does so in its receipts.
 func (k *clientSet) takeSoleDevices(f *Facts, owned []*records.Record) (taken []*records.Record, takenBy map[*records.Record]owner) {
+	if len(k.all) == 0 {
+		return nil, nil
+	}
+
 	positions, connections := make(map[owner]int), make(map[uint32]int)
 	for i := range f.Positions {
 		positions[f.Positions[i].owner()]++

@@ -292,6 +292,9 @@ func (f *Facts) AcknowledgedUpTo(r *records.Record) int64 {
 	return max(0, r.Confirmed)
 }
 
+// NeedsMessages reports whether the result of Facts.AcknowledgedUpTo for r depends on Facts.Stored.
+func NeedsMessages(r records.Record) bool { return r.Proxied || r.Unacknowledged > 0 }
+
 // acknowledgedByPeer is like AcknowledgedUpTo, but counts a proxy as the client.
 func (f *Facts) acknowledgedByPeer(r *records.Record) int64 {
 	if r.Unacknowledged == 0 {
@@ -342,14 +345,17 @@ const recentlyLeftWindow = 2 * time.Minute
 // since. If there are no such clients, traceClients uses the clients that first connected after the
 // push. If there are none of those either, it uses the clients that left before the push. The
 // rules for users differ in some points; see Facts.isExcused and Facts.countsByPosition.
-func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
+//
+// The result reuses the memory of buffer, which may be nil.
+func (f *Facts) traceClients(known *clientSet, m *target, buffer []delivery) (found deliveries) {
 	found.known, m.unassigned = known, f.findUnassigned(known, m)
 	for _, r := range known.possible {
 		if !endedBefore(r, m.pushed) {
 			found.possible = r
 		}
 	}
-	var expected, newClients, departed []*client
+	var departed []*client
+	expected, newClients := make([]*client, 0, len(known.all)), make([]*client, 0, len(known.all))
 	for i := range known.all {
 		switch c := &known.all[i]; {
 		case f.countsByPosition(c, m):
@@ -369,21 +375,26 @@ func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 			departed = append(departed, c)
 		}
 	}
+	trace := func(clients []*client) []delivery {
+		all := slices.Grow(buffer[:0], len(clients))
+		for _, c := range clients {
+			all = append(all, f.traceClient(c, m))
+		}
+		return all
+	}
 	switch {
 	case len(expected) > 0:
-		found.departed = departed
+		found.all, found.departed = trace(expected), departed
 	case len(newClients) > 0:
-		expected, found.departed = f.withoutNewUsers(slices.Clone(newClients), m), departed
+		found.all, found.departed = withoutNewUsers(trace(newClients)), departed
 	default:
-		expected = departed
+		found.all = trace(departed)
 	}
 
-	found.mayBeMembers = findPossibleMembers(newClients, expected, m)
-	expected, found.lockedOut = f.splitLockedOut(expected)
-	found.all = make([]delivery, len(expected))
-	for i, c := range expected {
-		found.all[i] = f.traceClient(c, m)
-		found.total += c.count()
+	found.mayBeMembers = findPossibleMembers(newClients, found.all, m)
+	found.all, found.lockedOut = f.splitLockedOut(found.all)
+	for i := range found.all {
+		found.total += found.all[i].client.count()
 	}
 	found.addRefusals(known, m)
 	return found

@@ -18,7 +18,9 @@ import (
 // addOwners adds a client for each owner (a user or token) of the given connections, which are
 // sorted oldest first. It also assigns each read of the history and each position to its client.
 func (k *clientSet) addOwners(f *Facts, connections []*records.Record, ownerOf func(*records.Record) owner) {
-	indexOf := make(map[owner]int)
+	expected := len(connections) + len(f.Positions)
+	indexOf := make(map[owner]int, expected)
+	k.all = slices.Grow(k.all, expected)
 	clientOf := func(o owner) *client {
 		if _, ok := indexOf[o]; !ok {
 			indexOf[o] = len(k.all)
@@ -206,19 +208,17 @@ func (f *Facts) isLockedOut(c *client) bool {
 }
 
 // splitLockedOut separates the clients that are locked out, unless no other client would remain.
-func (f *Facts) splitLockedOut(all []*client) (others, lockedOut []*client) {
-	for _, c := range all {
-		if f.isLockedOut(c) {
-			lockedOut = append(lockedOut, c)
-		} else {
-			others = append(others, c)
+func (f *Facts) splitLockedOut(all []delivery) (others []delivery, lockedOut []*client) {
+	for i := range all {
+		if f.isLockedOut(all[i].client) {
+			lockedOut = append(lockedOut, all[i].client)
 		}
 	}
 
-	if len(others) == 0 {
+	if len(lockedOut) == 0 || len(lockedOut) == len(all) {
 		return all, nil
 	}
-	return others, lockedOut
+	return slices.DeleteFunc(all, func(d delivery) bool { return f.isLockedOut(d.client) }), lockedOut
 }
 
 // leftBefore returns the client's last connection that ended before m was pushed. It returns nil if
@@ -238,12 +238,13 @@ func (c *client) leftBefore(m *target) (left *records.Record) {
 
 // withoutNewUsers takes clients that first subscribed after the push. If one of them has the
 // message, it removes the users who do not, because a user who joins later has missed nothing.
-func (f *Facts) withoutNewUsers(clients []*client, m *target) []*client {
-	hasMessage := func(c *client) bool { return f.hasMessage(c, m) }
-	if !slices.ContainsFunc(clients, hasMessage) {
-		return clients
+func withoutNewUsers(all []delivery) []delivery {
+	if !slices.ContainsFunc(all, func(d delivery) bool { return d.hasArrived() }) {
+		return all
 	}
-	return slices.DeleteFunc(clients, func(c *client) bool { return (c.user != "" || len(c.connections) == 0) && !hasMessage(c) })
+	return slices.DeleteFunc(all, func(d delivery) bool {
+		return (d.client.user != "" || len(d.client.connections) == 0) && !d.hasArrived()
+	})
 }
 
 func (f *Facts) hasMessage(c *client, m *target) bool {
