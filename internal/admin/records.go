@@ -82,8 +82,7 @@ func newestRecords(all []records.Record, limit int) []records.Record {
 
 // findLocal returns this node's records of a key, completed with the state of its open connections.
 func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]keyRecords, error) {
-	open := openConnections{key: q.Key, user: q.User, byID: make(map[uint64]*records.Record)}
-	err := open.readNextPage(ctx, r.gateway)
+	open, err := findOpenConnections(ctx, r.gateway.Find, q)
 	if err != nil {
 		return nil, err
 	}
@@ -94,13 +93,11 @@ func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]key
 			return nil, fmt.Errorf("%w: %w", message.ErrUnavailable, err)
 		}
 	}
+	if err := open.readConnectionsOf(ctx, answer.Records); err != nil {
+		return nil, err
+	}
 	for i := range answer.Records {
 		record := &answer.Records[i]
-		for !open.isComplete && open.lacks(record) {
-			if err := open.readNextPage(ctx, r.gateway); err != nil {
-				return nil, err
-			}
-		}
 		current := open.byID[record.Connection]
 		switch {
 		case current != nil && record.Continue(current):
@@ -146,39 +143,90 @@ func (r *connectionRecords) findLocalReads(ctx context.Context, q recordQuery) (
 // openConnections collects the open connections that subscribe to a key. It fetches them in pages,
 // newest first, because a key may have very many subscribers.
 type openConnections struct {
+	find  findFunc
 	key   string
 	user  string                     // "" for all users
 	byID  map[uint64]*records.Record // indexed by Record.Connection
 	after gateway.Place
-	pages int
+	pages int // the number of full pages
 	// no more pages are fetched: all connections were found, or maxConnectionPages was reached
 	isComplete  bool
 	isTruncated bool // the search hit maxConnectionPages
+}
+
+// findFunc is the type of gateway.Gateway.Find.
+type findFunc func(context.Context, gateway.Search) ([]gateway.Connection, error)
+
+// findOpenConnections fetches as many of the newest open connections as the answer to q can have.
+func findOpenConnections(ctx context.Context, find findFunc, q recordQuery) (*openConnections, error) {
+	o := &openConnections{find: find, key: q.Key, user: q.User, byID: make(map[uint64]*records.Record)}
+	size := min(max(q.Limit, 1), gateway.MaxFound)
+	err := o.readNextPage(ctx, size)
+	// Connections that only watch the key have no record, but take places on the page.
+	if err == nil && !o.isComplete && len(o.byID) < size && size < gateway.MaxFound {
+		err = o.readNextPage(ctx, gateway.MaxFound)
+	}
+	return o, err
 }
 
 // maxConnectionPages is the maximum number of pages of open connections that are fetched for one
 // key. Each page has up to gateway.MaxFound connections.
 const maxConnectionPages = 20
 
-func (o *openConnections) readNextPage(ctx context.Context, g *gateway.Gateway) error {
-	found, err := g.Find(ctx, gateway.Search{Key: o.key, User: o.user, Newest: true, Limit: gateway.MaxFound, After: o.after})
+// maxUserSearches is the number of records up to which a search for each of their users is cheaper
+// than a further page.
+const maxUserSearches = 128
+
+// readConnectionsOf fetches the connections of the given records, as far as they are open.
+func (o *openConnections) readConnectionsOf(ctx context.Context, all []records.Record) error {
+	for i := range all {
+		r := &all[i]
+		// Pages are sorted by whole seconds, so many may come before a new connection of a crowd.
+		if !o.isComplete && o.lacks(r) && o.user == "" && r.User != "" && len(all) <= maxUserSearches {
+			if _, err := o.read(ctx, gateway.Search{User: r.User, Limit: len(all)}); err != nil {
+				return err
+			}
+		}
+		for !o.isComplete && o.lacks(r) {
+			if err := o.readNextPage(ctx, gateway.MaxFound); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (o *openConnections) readNextPage(ctx context.Context, size int) error {
+	found, err := o.read(ctx, gateway.Search{User: o.user, Limit: size, After: o.after})
 	if err != nil {
-		return fmt.Errorf("%w: %w", message.ErrUnavailable, err)
+		return err
+	}
+	if len(found) < size {
+		o.isComplete = true
+		return nil
+	}
+	if size == gateway.MaxFound {
+		o.pages++
+	}
+	o.after = found[len(found)-1].Place
+	o.isTruncated = o.pages == maxConnectionPages
+	o.isComplete = o.isTruncated
+	return nil
+}
+
+// read adds the newest subscribers of the key that match s to o.byID, and returns them.
+func (o *openConnections) read(ctx context.Context, s gateway.Search) ([]gateway.Connection, error) {
+	s.Key, s.Newest = o.key, true
+	found, err := o.find(ctx, s)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", message.ErrUnavailable, err)
 	}
 	for i := range found {
 		if r := &found[i].Record; r.Connection != 0 {
 			o.byID[r.Connection] = r
 		}
 	}
-	o.pages++
-	if len(found) < gateway.MaxFound {
-		o.isComplete = true
-		return nil
-	}
-	o.after = found[len(found)-1].Place
-	o.isTruncated = o.pages == maxConnectionPages
-	o.isComplete = o.isTruncated
-	return nil
+	return found, nil
 }
 
 // lacks reports whether the connection of the record r may still be open, but is not among the open

@@ -1,0 +1,77 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"gopush/internal/gateway"
+	"gopush/internal/gateway/records"
+)
+
+func TestFewRecordsNeedFewOpenConnections(t *testing.T) {
+	t.Parallel()
+	const crowdSize, limit = 3000, 20
+	for _, test := range []struct {
+		name         string
+		first        int // the index of the first connection whose record is wanted
+		hasUsers     bool
+		maxDescribed int
+	}{
+		{"on the first page", 0, false, limit},
+		{"users who connected in one second with a crowd", crowdSize - limit, true, 2 * limit},
+		{"anonymous clients who did so", crowdSize - limit, false, crowdSize},
+	} {
+		crowd := make([]gateway.Connection, crowdSize)
+		for i := range crowd {
+			c := &crowd[i]
+			c.Number, c.Record.Connection = uint64(i+2), uint64(i+2)
+			if test.hasUsers {
+				c.Record.User = fmt.Sprint("u", i)
+			}
+		}
+		described := 0
+		find := func(_ context.Context, s gateway.Search) (found []gateway.Connection, _ error) {
+			for i := 0; i < len(crowd) && len(found) < s.Limit; i++ {
+				if c := &crowd[i]; c.Number > s.After.Number && (s.User == "" || s.User == c.Record.User) {
+					found = append(found, *c)
+				}
+			}
+			described += len(found)
+			return found, nil
+		}
+		var wanted []records.Record
+		for i := range limit {
+			wanted = append(wanted, crowd[test.first+i].Record)
+		}
+
+		open, err := findOpenConnections(t.Context(), find, recordQuery{Key: "room", Limit: limit})
+		if err == nil {
+			err = open.readConnectionsOf(t.Context(), wanted)
+		}
+		if err != nil || described > test.maxDescribed {
+			t.Errorf("%s: described %d connections, %v; want at most %d", test.name, described, err, test.maxDescribed)
+		}
+		for i := range wanted {
+			if open.lacks(&wanted[i]) {
+				t.Errorf("%s: the connection %d was not found", test.name, wanted[i].Connection)
+			}
+		}
+	}
+}
+
+func TestWatchersDoNotDisplaceOpenConnections(t *testing.T) {
+	t.Parallel()
+	watcher := gateway.Connection{Place: gateway.Place{Number: 2}}
+	subscriber := gateway.Connection{Place: gateway.Place{Number: 3}, Record: records.Record{Connection: 3}}
+	find := func(_ context.Context, s gateway.Search) ([]gateway.Connection, error) {
+		if s.After == watcher.Place {
+			return []gateway.Connection{subscriber}, nil
+		}
+		return []gateway.Connection{watcher}, nil
+	}
+	open, err := findOpenConnections(t.Context(), find, recordQuery{Key: "room", Limit: 1})
+	if err != nil || open.lacks(&subscriber.Record) {
+		t.Errorf("found %v, %v; want the subscriber", open.byID, err)
+	}
+}
