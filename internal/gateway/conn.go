@@ -80,17 +80,19 @@ const (
 	mayHandOver // the connection may be handed over to net/http at its next request
 	listensOnly // the client sends only heartbeats, or nothing
 
-	isBinary    // messages are sent as binary frames
-	gotMessages // a message has been queued for the client; see Connection.Sent
+	isBinary // messages are sent as binary frames
+
+	// kindShift is the position of the bits above all flags, which hold the Kind of the
+	// connection's listener.
+	kindShift = iota
 
 	// framing combines the flags that affect how messages are framed. They must be above the low 8
 	// bits, because the type variant stores the number of an encoding in those bits.
 	framing = isWebSocket | deflates | isBinary
 )
 
-// kindShift is the position of the bits in conn.flags that hold the Kind of the connection's
-// listener.
-const kindShift = 14
+// This does not compile if the flags leave too few bits for the Kind.
+const _ = flags(numKinds-1) << kindShift
 
 func (c *conn) kind() Kind { return Kind(c.flags >> kindShift) }
 

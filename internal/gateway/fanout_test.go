@@ -145,3 +145,15 @@ func TestCatchUpRereadsOverflowedMessages(t *testing.T) {
 		t.Errorf("the client got messages up to %d, want %d", got, want)
 	}
 }
+
+func TestAClientStaysPublicAfterAMessage(t *testing.T) {
+	t.Parallel()
+	f := newFakeLoop(t.Fatalf, "a")
+	f.join("a", -1)
+	f.runUntilIdle()
+	f.keys.post("a", false)
+	f.runUntilIdle()
+	if kind := f.openConns()[0].kind(); kind != Public {
+		t.Errorf("after a message, the connection counts as one to the %v listener", kind)
+	}
+}

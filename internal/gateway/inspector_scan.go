@@ -316,7 +316,7 @@ func (p *loopScan) connection(l *loop, c *conn, at Place) Connection {
 		Bytes: c.out.memory(), Messages: messages, Keys: l.inspector.firstKeys(l, c, maxKeysFound), UserName: Session{l, c}.Identity().Name(),
 		MaxBytes: l.g.limits.Load().MaxPendingBytes,
 	}
-	if c.flags&gotMessages == 0 {
+	if c.reportFlags&gotMessages == 0 {
 		return found // The subscriptions only know where they have begun.
 	}
 	if c.out != nil && len(c.out.chunks) > 0 {
