@@ -101,10 +101,12 @@ func (c *healthService) localReport(context.Context, struct{}) ([]nodeReport, er
 		return nil, nil // the node has just started and has no report yet
 	}
 	// Other nodes ask a new node as soon as it has joined, when its last report is still from the
-	// time before.
+	// time before, perhaps even from before its first contact with the registry.
 	isNotReady := func(p health.Problem) bool { return p.Code == "not_ready" }
 	if slices.ContainsFunc(own.Problems, isNotReady) && c.cfg.Monitor.Status().State == "serving" {
-		own.Problems = slices.DeleteFunc(slices.Clone(own.Problems), isNotReady)
+		own.Problems = slices.DeleteFunc(slices.Clone(own.Problems), func(p health.Problem) bool {
+			return isNotReady(p) || p.Code == "registry_unreachable"
+		})
 	}
 	own.Clock = c.cfg.Now()
 	return []nodeReport{own}, nil

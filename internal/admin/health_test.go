@@ -15,17 +15,28 @@ type stateMonitor struct {
 
 func (m stateMonitor) Status() NodeStatus { return NodeStatus{State: m.state} }
 
-// A node that has joined since its last health check no longer reports that it is not ready.
+// A node that has joined since its last health check no longer reports the problems of its start.
 func TestReportOmitsOutdatedNotReady(t *testing.T) {
 	t.Parallel()
-	for state, want := range map[string]string{"not_ready": "failing", "serving": "working"} {
+	notReady := health.Problem{Code: "not_ready", Level: health.Critical}
+	noRegistry := health.Problem{Code: "registry_unreachable", Level: health.Critical}
+	for _, tt := range []struct {
+		state    string
+		problems []health.Problem
+		want     string
+	}{
+		{"not_ready", []health.Problem{notReady}, "failing"},
+		{"serving", []health.Problem{notReady}, "working"},
+		{"serving", []health.Problem{notReady, noRegistry}, "working"},
+		{"serving", []health.Problem{noRegistry}, "failing"},
+	} {
 		c := &healthService{
-			cfg:        &Config{Monitor: stateMonitor{state: state}, Now: time.Now},
-			lastReport: nodeReport{Node: NodeStatus{Name: "n1"}, Problems: []health.Problem{{Code: "not_ready", Level: health.Critical}}},
+			cfg:        &Config{Monitor: stateMonitor{state: tt.state}, Now: time.Now},
+			lastReport: nodeReport{Node: NodeStatus{Name: "n1"}, Problems: tt.problems},
 		}
 		reports, err := c.localReport(t.Context(), struct{}{})
-		if got := mergeReports(clusterReports{reports: reports}).State; err != nil || got != want {
-			t.Errorf("the status of a node that is now %s is %q, %v; want %q", state, got, err, want)
+		if got := mergeReports(clusterReports{reports: reports}).State; err != nil || got != tt.want {
+			t.Errorf("after %v, the status of a node that is now %s is %q, %v; want %q", tt.problems, tt.state, got, err, tt.want)
 		}
 	}
 }
