@@ -17,6 +17,7 @@ import (
 
 type auditCmd struct {
 	Key   string `arg:"" optional:"" help:"List only the actions that affected this key."`
+	User  string `placeholder:"ID" help:"List only the actions that affected this user."`
 	Limit int    `default:"100" placeholder:"N" help:"Number of actions to list (${default})."`
 
 	queryFlags `embed:""`
@@ -36,6 +37,9 @@ func (c *auditCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 	q := url.Values{}
 	if c.Key != "" {
 		q.Set("key", c.Key)
+	}
+	if c.User != "" {
+		q.Set("user", c.User)
 	}
 	var page admin.AuditPage
 	if printed, err := c.queryList(ctx, app, line, listing{"/v1/audit", q, "entries", c.Limit}, &page); printed || err != nil {

@@ -99,6 +99,10 @@ func TestFactsForTheConsole(t *testing.T) {
 		if len(got) != 1 || got[0].User != "ada" {
 			t.Errorf("the entries are %+v, want that of ada", got)
 		}
+		out, errs, code := testkit.RunCommand(t, "", "audit", "--admin", n.Admin[0], "--user", "ada")
+		if code != 0 || !strings.Contains(out, "user ada") || strings.Contains(out, "user ben") {
+			t.Errorf("gopush audit --user ada exits with %d and prints\n%s%s", code, out, errs)
+		}
 	})
 
 	t.Run("no node is ready for clients", func(t *testing.T) {

@@ -8,7 +8,7 @@ import {link} from "./state.js";
 
 export async function audit({query, signal}) {
   const wanted = {key: query.get("key") ?? "", user: query.get("user") ?? ""};
-  const command = () => `gopush audit${wanted.key ? " " + quoted(wanted.key) : ""}`;
+  const command = () => `gopush audit${wanted.key ? " " + quoted(wanted.key) : ""}${wanted.user ? " --user " + quoted(wanted.user) : ""}`;
   const [list, rows] = table([["When"], ["Who"], ["From", "w2"], ["Node", "w3"], ["What"], ["Result", "w2"]]);
   const fetchPage = async after => {
     const page = await get("/v1/audit", {...wanted, limit: 100, after}, signal);
