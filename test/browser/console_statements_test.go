@@ -39,6 +39,17 @@ func consoleRestart(t *testing.T, b *browser) {
 	n.Kill()
 	p.awaitText("h1", "Not known")
 	testkit.Eventually(t, "a new second begins", func() bool { return time.Now().Unix() > started.Unix() })
+	// The first status lists no nodes, as when the request arrives before the first health check.
+	p.evaluate(`{
+		const original = fetch;
+		window.fetch = async (url, options) => {
+			const response = await original(url, options);
+			if (!url.endsWith("/v1/status")) return response;
+			window.fetch = original;
+			return Response.json({...await response.json(), nodes: []});
+		};
+		true;
+	}`)
 	testkit.StartNodeIn(t, n.Dir, flags...)
 	p.awaitText("#restarts", "n1 has restarted at")
 	p.click("Dismiss")
@@ -85,6 +96,8 @@ func consoleSearch(t *testing.T, b *browser) {
 	}
 	p.fill("main input", "feed:42")
 	p.awaitText("tbody", "No client is connected for feed:42")
+	p.openConsole(n.AdminURL("/#/constructor"))
+	p.awaitText("main", "There is no such screen")
 }
 
 func consoleReturnsToSignIn(t *testing.T, b *browser) {
@@ -145,7 +158,14 @@ func consoleConnectionDetails(t *testing.T, b *browser) {
 	testkit.Eventually(t, "the client has subscribed", func() bool {
 		return strings.Contains(testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/e"), "").Body, `"subscribers":1`)
 	})
-	p := b.openConsoleTab(t, n.AdminURL("/#/connections?key=a"))
+	// A row is about the key that the operator has searched for.
+	p := b.openConsoleTab(t, n.AdminURL("/#/connections?key=e"))
+	p.click("Details of \u2068e\u2069 at " + client.LocalAddr().String())
+	p.awaitList(".facts .all dd", "e, a, b, c, d")
+	p.click("See which messages it missed")
+	p.awaitList("h1", "e")
+
+	p.openConsole(n.AdminURL("/#/connections?key=a"))
 	p.awaitList("tbody td:nth-child(8)", "nothing")
 	p.click("Details of \u2068a\u2069 at " + client.LocalAddr().String())
 	p.awaitList(".facts .all dd", "a, b, c, d, e")
@@ -186,6 +206,7 @@ func consoleDialogs(t *testing.T, b *browser) {
 	p.awaitText("tbody", "Delete messages")
 	p.fill(`input[aria-label="User ID"]`, "ada")
 	p.awaitList("tbody a", "ada")
+	p.awaitText("#foot", "gopush audit --user ada")
 	p.expectClean(n.AdminURL(""))
 }
 
@@ -219,4 +240,10 @@ func consoleAtPhoneSize(t *testing.T, b *browser) {
 	p.click("Overview")
 	p.click("24 h")
 	p.awaitText("main", "last 24 h")
+
+	// On a tablet too, a long key must not push the buttons out of the table.
+	p.resize(920, 740)
+	p.click("Connections")
+	p.awaitText("tbody", key)
+	p.await(`[...document.querySelectorAll(".scroll, .fold a")].every(e => e.scrollWidth <= e.clientWidth)`)
 }

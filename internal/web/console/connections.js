@@ -14,6 +14,8 @@ import {link, me} from "./state.js";
 
 const perPage = 50;
 
+const withFirst = (key, keys) => [...new Set([key, ...keys])];
+
 export async function connections({query, signal}) {
   if (!me.nodes.length) await getStatus(signal);
   const wanted = {find: query.get("address") ?? query.get("key") ?? "", user: query.get("user") ?? query.get("name") ?? "", node: query.get("node") ?? "", speaks: query.get("speaks") ?? "", show: query.get("show") ?? "all", sort: query.get("sort") ?? "pending"};
@@ -38,6 +40,8 @@ export async function connections({query, signal}) {
       [found, isName] = [named, true];
       showFilter();
     }
+    const {key} = filter(); // A row is about its first key.
+    if (key) for (const c of found.connections) c.keys = withFirst(key, c.keys);
     [page, places] = [found, wantedPlaces];
     draw();
   };
@@ -153,17 +157,18 @@ const position = id => id ? when(timeOfID(id), true) : "nothing";
 // facts shows what is known of a connection. Its positions are in the history of its key.
 function facts(c, signal) {
   const list = h("dl", {class: "facts"});
+  const ofKey = c.subscriptions > 1 ? " (first key)" : "";
   let past, keys = c.keys;
   const draw = () => refill(list, [
     ["Connected", when(Date.parse(c.connected))], ["Address", c.address], ["Protocol", speaks(c.speaks) + (c.tls ? ", TLS" : "")], ["Connection", c.id], ...c.client ? [["Client ID", c.client]] : [],
     ["Queued", c.queued_bytes ? `${many(c.queued_messages, "message")}, ${bytes(c.queued_bytes)}` : "nothing"], ["Sent up to", position(c.sent_up_to)],
-    ...past ? [["Resumed after", past.resumed_after ? position(past.resumed_after) : "none (new subscription)"]] : [],
-    ...past?.acknowledged_up_to ? [["Acknowledged up to", position(past.acknowledged_up_to)]] : [],
+    ...past ? [[`Resumed after${ofKey}`, past.resumed_after ? position(past.resumed_after) : "none (new subscription)"]] : [],
+    ...past?.acknowledged_up_to ? [[`Acknowledged up to${ofKey}`, position(past.acknowledged_up_to)]] : [],
     ...c.subscriptions > 1 ? [["Keys", [keys.map((key, i) => [i ? ", " : "", h("a", {class: "mono", href: link("key", key)}, key)]), c.subscriptions > keys.length ? ` and ${count(c.subscriptions - keys.length)} more` : ""], "all"]] : [],
   ].map(([title, text, css]) => h("div", {class: css}, h("dt", {}, title), h("dd", {}, text))));
   draw();
   const add = (path, query, take) => get(path, query, signal).then(({connections}) => take(connections)).then(draw, () => {}); // the row says enough
   if (c.keys.length) add(keyPath(c.keys[0], "/connections"), {user: c.user}, all => { past = all.find(p => p.address === c.address && !p.ended); });
-  if (c.subscriptions > c.keys.length) add("/v1/connections", {id: c.id}, all => { keys = all.find(({id}) => id === c.id)?.keys ?? keys; });
+  if (c.subscriptions > c.keys.length) add("/v1/connections", {id: c.id}, all => { keys = withFirst(keys[0], all.find(({id}) => id === c.id)?.keys ?? keys); });
   return list;
 }

@@ -14,7 +14,7 @@ import {audit} from "./audit.js";
 
 // A screen gets {name, query, signal} from the URL and returns {title, command, body}. When another one is shown, signal ends what it has begun.
 // show runs it again.
-const screens = {"": overview, connections, user, keys, key, try: tryIt, audit};
+const screens = {__proto__: null, "": overview, connections, user, keys, key, try: tryIt, audit};
 const menu = [["", "Overview"], ["connections", "Connections"], ["keys", "Keys"], ["try", "Try it"], ["audit", "Audit"]];
 
 function route() {

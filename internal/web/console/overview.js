@@ -75,7 +75,7 @@ function sayHowItIs(status) {
   if (pulse.lost) return [h("h1", {}, "Not known: the node does not respond"), h("p", {}, `${duration(now() - pulse.heard)} ago: ${sentence}.`)];
   const serving = nodes.filter(n => n.state === "serving").length, all = nodes.length + missing.length;
   const connections = nodes.reduce((sum, n) => sum + n.connections, 0);
-  const text = all === 1 && serving === 1 ? `The node serves ${many(connections, "connection")}.` : `${serving} of ${many(all, "node")} ${serving === 1 ? "serves" : "serve"} ${many(connections, "connection")}.`;
+  const text = !serving ? "No node is serving." : all === 1 ? `The node serves ${many(connections, "connection")}.` : `${serving} of ${many(all, "node")} ${serving === 1 ? "serves" : "serve"} ${many(connections, "connection")}.`;
   return [h("h1", {class: status.state === "working" ? "" : "bad"}, sentence), h("p", {}, text, sayWhoStarted(nodes, all))];
 }
 
@@ -83,7 +83,7 @@ function sayHowItIs(status) {
 function sayWhoStarted(nodes, all) {
   const recent = nodes.filter(n => now() - time(n.started) < minutes * 6e4);
   if (recent.length > 1) return ` ${count(recent.length)} nodes started in the last ${duration(minutes * 6e4)}.`;
-  return recent.map(n => ` ${all === 1 ? "It" : n.name} started ${ago(time(n.started))}.`);
+  return recent.map(n => ` ${all === 1 && n.state === "serving" ? "It" : n.name} started ${ago(time(n.started))}.`);
 }
 
 // The screen that shows more about a problem, by its code.

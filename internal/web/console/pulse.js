@@ -56,13 +56,15 @@ async function beat() {
     await signedIn();
     const looked = new AbortController(), hidden = () => document.hidden && looked.abort();
     document.addEventListener("visibilitychange", hidden);
+    let knowsStarts = false; // A restart may have ended the last stream. At first, a new node's status lists no nodes.
     try {
       await listen("/v1/stats/live", {}, looked.signal, ({data}) => {
         pulse.latest = JSON.parse(data);
         setClock(pulse.latest.time);
         hear();
         tell();
-      }, () => getStatus().catch(() => {})); // A restart may have ended the last stream.
+        if (!knowsStarts) getStatus().then(({nodes}) => { knowsStarts = nodes.length > 0; }, () => {});
+      });
     } catch (error) {
       if (error instanceof Refusal) await poll(); // too many pages have such a stream
     } finally {

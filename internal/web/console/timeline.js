@@ -52,5 +52,5 @@ export function timeline(why, connections, until) {
     h("div", {class: "lanes", role: "img", "aria-label": "The key's connections over time; the list below contains the same information"}, lanes.slice(0, maxLanes).map(lane),
       h("div", {class: "corner"}), h("div", {class: "ticks"}, ticks.map(t => h("span", {"--from": x(t)}, clock(t).slice(0, step < 6e4 ? 8 : 5))))),
     h("div", {class: "legend", "aria-hidden": "true"}, h("span", {class: "pushed"}, "pushed"), h("span", {class: "open"}, "connected"), lanes.some(l => l.lost) ? h("span", {class: "lost"}, "sent, not acknowledged") : null,
-      lanes.some(l => l.c.refused) ? h("span", {class: "no"}, "refused") : null, arrived ? h("span", {}, "arrived") : null, lanes.length > maxLanes ? `and ${lanes.length - maxLanes} more connections` : null)];
+      lanes.some(l => l.c.refused) ? h("span", {class: "no"}, "refused") : null, arrived ? h("span", {}, "arrived") : null, lanes.length > maxLanes ? "and more connections" : null)];
 }
