@@ -24,7 +24,7 @@ USERS ?= 10000
 grow: build bin/appload ## Measure the size of each store with USERS users (default 10000; about 2 minutes)
 	bin/appload -in-flight 32 $(ARGS) grow:$(USERS)
 
-bench-peers: build bin/gopush-bench bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 20 minutes); ONLY=REGEXP selects loads
+bench-peers: build bin/gopush-bench bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 16 minutes); ONLY=REGEXP selects loads
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' run
 
 SUBSCRIBERS ?= 1000000

@@ -36,7 +36,7 @@ import (
 
 const usage = `usage: peers [flags] run|render|release FILE
 
-  run      measure each load, save it in bench/results, and render (about 20 minutes)
+  run      measure each load, save it in bench/results, and render (about 16 minutes)
   render   write the tables of docs/internals/benchmarks.md from bench/results
   release  compare the main loads of bin/gopush and of the gopush binary FILE, and fail if one has become slower
 
