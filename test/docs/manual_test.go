@@ -23,9 +23,18 @@ func TestDocsReadme(t *testing.T) {
 	}
 
 	got := testkit.RunToEnd(t, m.command("bash", "-ec", session))
-	if !isAnswer(got, want) || strings.Count(got, `"msg"`) != 2 {
-		t.Errorf("the session printed\n%s\nwant each message once in\n%s", got, want)
+	if !isAnswer(got, want) || strings.Count(got, `"msg"`) != 1 {
+		t.Errorf("the session printed\n%s\nwant the message once in\n%s", got, want)
 	}
+}
+
+func TestDocsReadmeResumesWithCurl(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "curl")
+	m := newSandbox(t)
+	m.serve()
+	session := testkit.StartProcess(t, m.command("sh", "-c", testkit.DocsBlock(t, "README.md", "sh curl")))
+	session.Await(`"key":"ada","msg":"two"}`)
 }
 
 func TestDocsComet(t *testing.T) {
