@@ -34,7 +34,7 @@ func TestDocsReadmeResumesWithCurl(t *testing.T) {
 	m := newSandbox(t)
 	m.serve()
 	session := testkit.StartProcess(t, m.command("sh", "-c", testkit.DocsBlock(t, "README.md", "sh curl")))
-	session.Await(`"key":"ada","msg":"two"}`)
+	session.Expect(`{"id":"ID","stored":true,"subscribers":0}`, `{"id":"ID","key":"ada","msg":"two"}`)
 }
 
 func TestDocsComet(t *testing.T) {
