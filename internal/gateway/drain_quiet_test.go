@@ -40,10 +40,13 @@ func TestAStopWaitsOnlyForPeersThatStillNeedTheirConnection(t *testing.T) {
 				for range d / (quietLinger / 4) {
 					time.Sleep(quietLinger / 4)
 					synctest.Wait()
+					f.loop.mu.Lock() // DisconnectAll works on the loop too.
+					e.Progress = test.progress
 					f.turn()
 					if test.isNoisy && c.state == lingering {
 						f.extendLinger(c)
 					}
+					f.loop.mu.Unlock()
 				}
 				synctest.Wait()
 			}
@@ -53,7 +56,7 @@ func TestAStopWaitsOnlyForPeersThatStillNeedTheirConnection(t *testing.T) {
 				t.Errorf("a peer %s: the node still waits after a second: %v", test.name, waits)
 			}
 			if test.waits && !test.isFull {
-				e.Progress, test.isNoisy = arrived, false
+				test.progress, test.isNoisy = arrived, false
 				if run(3 * quietLinger); len(stopped) == 0 {
 					t.Errorf("a peer %s: the node still waits when the peer has everything and is quiet", test.name)
 				}
