@@ -40,9 +40,10 @@ func TestAStopWaitsOnlyForPeersThatStillNeedTheirConnection(t *testing.T) {
 				for range d / (quietLinger / 4) {
 					time.Sleep(quietLinger / 4)
 					synctest.Wait()
+					f.turn()
+
 					f.loop.mu.Lock() // DisconnectAll works on the loop too.
 					e.Progress = test.progress
-					f.turn()
 					if test.isNoisy && c.state == lingering {
 						f.extendLinger(c)
 					}
