@@ -41,7 +41,7 @@ func usualHeaders() []string {
 func message(key, options string) string {
 	id := make([]byte, 18)
 	rand.Read(id)
-	return fmt.Sprintf(`{"key":%q%s,"idempotency_key":"%x","payload":%s}`, key, options, id, payload)
+	return fmt.Sprintf(`{"key":%q%s,"idempotency_key":"gopush-auto-%x","payload":%s}`, key, options, id, payload)
 }
 
 func batch(messages ...string) string { return `{"messages":[` + strings.Join(messages, ",") + `]}` }

@@ -106,7 +106,7 @@ func packageCommand(t *testing.T, r *rig, folder, user, key string) *exec.Cmd {
 // normalize sorts the members of each line, and hides tokens, idempotency keys, IDs and users.
 func normalize(t *testing.T, lines string) string {
 	t.Helper()
-	varying := regexp.MustCompile(`eyJ[\w.-]+|[0-9a-f-]{36}|\d{13}-\d+|user\d`)
+	varying := regexp.MustCompile(`eyJ[\w.-]+|(gopush-auto-)?[0-9a-f-]{36}|\d{13}-\d+|user\d`)
 	var all strings.Builder
 	for line := range strings.Lines(varying.ReplaceAllString(lines, "…")) {
 		var request any
