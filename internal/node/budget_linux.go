@@ -31,6 +31,26 @@ func memoryLimit(root fs.FS) int64 {
 		lowest = kibibytes << 10
 	}
 
+	v2, v1 := findCgroups(root, "memory")
+	// Above memory.high, the kernel does not kill the process, but nearly stops it.
+	for _, dir := range v2 {
+		lowest = min(lowest, readLimit(root, dir+"/memory.max", ""), readLimit(root, dir+"/memory.high", ""))
+	}
+	// The statistics also know the limits of ancestors that a container cannot see, such as its
+	// task in Amazon ECS. They are slow to compute, so only the first file is read.
+	inherited := int64(math.MaxInt64)
+	for _, dir := range v1 {
+		if inherited == math.MaxInt64 {
+			inherited = readLimit(root, dir+"/memory.stat", "hierarchical_memory_limit ")
+		}
+		lowest = min(lowest, inherited, readLimit(root, dir+"/memory.limit_in_bytes", ""))
+	}
+	return lowest
+}
+
+// findCgroups returns the directories of the process's cgroups and their ancestors: those of cgroup
+// v2, and those of the given controller of cgroup v1.
+func findCgroups(root fs.FS, controller string) (v2, v1 []string) {
 	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
 	for line := range strings.SplitSeq(string(groups), "\n") {
 		_, rest, _ := strings.Cut(line, ":")
@@ -38,23 +58,12 @@ func memoryLimit(root fs.FS) int64 {
 		switch {
 		case !found:
 		case controllers == "":
-			// Above memory.high, the kernel does not kill the process, but nearly stops it.
-			for _, dir := range cgroupDirs("sys/fs/cgroup", group) {
-				lowest = min(lowest, readLimit(root, dir+"/memory.max", ""), readLimit(root, dir+"/memory.high", ""))
-			}
-		case strings.Contains(","+controllers+",", ",memory,"):
-			// The statistics also know the limits of ancestors that a container cannot see, such as
-			// its task in Amazon ECS. They are slow to compute, so only the first file is read.
-			inherited := int64(math.MaxInt64)
-			for _, dir := range cgroupDirs("sys/fs/cgroup/memory", group) {
-				if inherited == math.MaxInt64 {
-					inherited = readLimit(root, dir+"/memory.stat", "hierarchical_memory_limit ")
-				}
-				lowest = min(lowest, inherited, readLimit(root, dir+"/memory.limit_in_bytes", ""))
-			}
+			v2 = append(v2, cgroupDirs("sys/fs/cgroup", group)...)
+		case strings.Contains(","+controllers+",", ","+controller+","):
+			v1 = append(v1, cgroupDirs("sys/fs/cgroup/"+controller, group)...)
 		}
 	}
-	return lowest
+	return v2, v1
 }
 
 // cgroupDirs returns the directories of a cgroup and of its ancestors below their mount point.

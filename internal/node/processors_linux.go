@@ -6,7 +6,6 @@ import (
 	"math"
 	"os"
 	"runtime"
-	"strings"
 )
 
 // usableProcessors returns how many processors the process may keep busy. That can be fewer than
@@ -31,21 +30,12 @@ func cpuLimit(root fs.FS) int {
 		}
 	}
 
-	groups, _ := fs.ReadFile(root, "proc/self/cgroup")
-	for line := range strings.SplitSeq(string(groups), "\n") {
-		_, rest, _ := strings.Cut(line, ":")
-		controllers, group, found := strings.Cut(rest, ":")
-		switch {
-		case !found:
-		case controllers == "":
-			for _, dir := range cgroupDirs("sys/fs/cgroup", group) {
-				read(dir + "/cpu.max")
-			}
-		case strings.Contains(","+controllers+",", ",cpu,"):
-			for _, dir := range cgroupDirs("sys/fs/cgroup/cpu", group) {
-				read(dir+"/cpu.cfs_quota_us", dir+"/cpu.cfs_period_us")
-			}
-		}
+	v2, v1 := findCgroups(root, "cpu")
+	for _, dir := range v2 {
+		read(dir + "/cpu.max")
+	}
+	for _, dir := range v1 {
+		read(dir+"/cpu.cfs_quota_us", dir+"/cpu.cfs_period_us")
 	}
 	return lowest
 }
