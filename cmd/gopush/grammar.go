@@ -8,8 +8,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// omitUnusedCommands makes a command start sooner. kong prepares the flags of all commands before it
-// parses, and serve and check-config each have one for every setting. A line that does not begin
+// omitUnusedCommands makes a command start sooner. kong prepares the flags of all commands before
+// it parses, and serve and check-config each have one for every setting. A line that does not begin
 // with a command needs them all, for the list of commands or for a suggestion.
 func (line commandLine) omitUnusedCommands() kong.Option {
 	if len(line) == 0 || line[0] == "help" {

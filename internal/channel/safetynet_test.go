@@ -226,7 +226,8 @@ func TestLateAppendWakesBlockingRead(t *testing.T) {
 	}
 }
 
-// The list of missing messages is limited, so healthy keys would crowd out those that need a repair.
+// The list of missing messages is limited, so healthy keys would crowd out those that need a
+// repair.
 func TestSafetyNetNotesOnlyChannelsThatAreBehind(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

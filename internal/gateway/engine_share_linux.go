@@ -28,9 +28,9 @@ type sharedBatch struct {
 	unsent sync.WaitGroup // counts the sends without a result
 }
 
-// shareSends passes each send either to the function "own", on the caller's goroutine, or to "help",
-// on another one. It returns when all are done. It does not wait for a helper that has found no free
-// processor: such a helper finds nothing left, and ends.
+// shareSends passes each send either to the function "own", on the caller's goroutine, or to
+// "help", on another one. It returns when all are done. It does not wait for a helper that has
+// found no free processor: such a helper finds nothing left, and ends.
 func shareSends(sends []batchEntry, own, help func([]batchEntry)) {
 	b := &sharedBatch{sends: sends}
 	b.unsent.Add(len(sends))

@@ -88,8 +88,8 @@ func Down(since time.Time) Problem {
 // used once the other nodes have taken over all keys of the unreachable node.
 const DownAndReplacedText = "{node} does not answer. The other nodes have taken over its keys, and its clients reconnect to them."
 
-// AllDrained returns the problem for an installation whose nodes are all draining or drained. It has
-// no Prometheus alert, because it arises only when an operator drains or stops the nodes.
+// AllDrained returns the problem for an installation whose nodes are all draining or drained. It
+// has no Prometheus alert, because it arises only when an operator drains or stops the nodes.
 func AllDrained(since time.Time) Problem {
 	return Problem{
 		"all_drained", Critical, since, "No node is ready for clients. Every node that responds is draining or drained.",

@@ -22,9 +22,9 @@ func For(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
-// Aligned shortens a pause of whole seconds by at most a quarter of a second, so that it ends nearer
-// to a full second of the clock. Other pauses are unchanged. Periodic loops that use it soon run at
-// the same moment, and an idle process then wakes only once for all of them.
+// Aligned shortens a pause of whole seconds by at most a quarter of a second, so that it ends
+// nearer to a full second of the clock. Other pauses are unchanged. Periodic loops that use it soon
+// run at the same moment, and an idle process then wakes only once for all of them.
 func Aligned(d time.Duration) time.Duration {
 	if d <= 0 || d%time.Second != 0 {
 		return d

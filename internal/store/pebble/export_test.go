@@ -18,7 +18,8 @@ func (s *Store) BlockReads() int64 {
 	return cache.Hits + cache.Misses
 }
 
-// CountPendingEntries returns the number of pending entries of all groups, including deleted groups.
+// CountPendingEntries returns the number of pending entries of all groups, including deleted
+// groups.
 func (s *Store) CountPendingEntries() (n int, err error) {
 	iter, err := newPrefixIter(s.db.current.Load().db, []byte{pendingPrefix})
 	if err != nil {

@@ -126,8 +126,8 @@ func (c *commit) destroyGroup(g *group) error {
 	return c.deleteEntries(groupEntryPrefix(pendingPrefix, g.key, g.name), g.pendingKey(g.minPending), g.pending)
 }
 
-// deleteEntries removes the n entries whose pebble keys start with prefix. None of them sorts before
-// the pebble key "first".
+// deleteEntries removes the n entries whose pebble keys start with prefix. None of them sorts
+// before the pebble key "first".
 func (c *commit) deleteEntries(prefix, first []byte, n int64) error {
 	if n == 0 {
 		return nil
@@ -181,7 +181,8 @@ func (c *commit) destroyGroups(r *record) error {
 	return nil
 }
 
-// smallGroupsOf returns the groups of r's key, if they have at most maxSingleDeletes entries in all.
+// smallGroupsOf returns the groups of r's key, if they have at most maxSingleDeletes entries in
+// all.
 func (c *commit) smallGroupsOf(r *record) (groups []*group, isSmall bool, err error) {
 	if r.groups > maxSingleDeletes {
 		return nil, false, nil

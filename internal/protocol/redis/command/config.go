@@ -33,7 +33,8 @@ type Config struct {
 	// Batches is nil if the store runs in this process, because batched or concurrent calls would
 	// not make such a store faster.
 	Batches Batches
-	// Syncs lets the writes of a pipeline share a sync. It is nil unless the store has a local disk.
+	// Syncs lets the writes of a pipeline share a sync. It is nil unless the store has a local
+	// disk.
 	Syncs   Syncs
 	Clients Clients // may be left nil and set with Server.SetClients before the first command
 

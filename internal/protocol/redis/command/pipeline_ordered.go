@@ -16,7 +16,8 @@ const syncedCommands = "del unlink xack xdel xtrim " +
 	"xgroup|create xgroup|createconsumer xgroup|delconsumer xgroup|destroy xgroup|setid"
 
 // startTimeDivisor limits the time in which the commands of an ordered pipeline begin, to this
-// fraction of the store's timeout. Each command thus has almost as much time as it would have alone.
+// fraction of the store's timeout. Each command thus has almost as much time as it would have
+// alone.
 const startTimeDivisor = 10
 
 // keepsOrder reports whether the commands of a Pipeline run one after another.
