@@ -43,7 +43,7 @@ func (c *whyCmd) explainUser(ctx context.Context, app *kong.Kong, line commandLi
 		heading := strings.TrimSpace(n.Key + "  " + n.ID + "  " + n.Name)
 		if n.State != "" {
 			// A node of version 0.12.0 reports no outcome.
-			states := strings.TrimPrefix(n.Outcome+", "+n.Sight+", "+n.State, ", ")
+			states := strings.TrimPrefix(strings.Join(slices.Compact([]string{n.Outcome, n.Sight, n.State}), ", "), ", ")
 			heading += "  " + strings.ReplaceAll(states, "_", " ")
 		}
 		fmt.Fprintf(app.Stdout, "%s  %s\n    %s\n", formatTime(n.Time, now), escapeCell(heading), escapeCell(text))

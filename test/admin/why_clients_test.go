@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -30,6 +32,37 @@ func TestWhyOfConsumerGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.ExpectWhy("k", id, "unknown", `Acknowledged by consumer group "mailer"`)
+}
+
+// A blocking read is no subscription, so nothing shows on its connection what it has received.
+func TestWhyOfBlockingReads(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	n.AskRedis("XGROUP", "CREATE", "jobs", "mailer", "0", "MKSTREAM")
+	job := n.PushID("jobs", "1", "")
+	n.AskRedis("XREADGROUP", "GROUP", "mailer", "one", "STREAMS", "jobs", ">")
+	testkit.Dial(t, n.Admin[0]).Send(testkit.EncodeCommand("XREADGROUP", "GROUP", "mailer", "one", "BLOCK", "0", "STREAMS", "jobs", ">"))
+	testkit.Dial(t, n.Admin[0]).Send(testkit.EncodeCommand("XREAD", "BLOCK", "0", "STREAMS", "news", "$"))
+	testkit.Eventually(t, "both reads wait", func() bool { return n.MetricValue("gopush_redis_connections_blocked") == 2 })
+
+	if got := n.Why("jobs", job); got.Outcome != "unconfirmed" || !strings.HasPrefix(got.Text, "Read, and not acknowledged") {
+		t.Errorf("why of a job is %+v, want only the state of the consumer group", got)
+	}
+	got := n.Why("news", n.PushID("news", "1", ""))
+	if !strings.Contains(got.Text, "XREAD") || strings.Contains(fmt.Sprint(got), "not been sent") {
+		t.Errorf("why of a message that XREAD has returned is %+v, want that the node does not record it", got)
+	}
+}
+
+// Both the outcome and the sight of such a message are "delivered".
+func TestWhyOfAUserNamesEachStateOnce(t *testing.T) {
+	t.Parallel()
+	s := &scene{testkit.StartNode(t, causeFlags...), map[string]string{}}
+	id := s.PushID("inbox:%23ada", "1", "")
+	testkit.DoHTTP(t, "POST", s.PublicURL("/v1/ack/inbox:%23ada?device=tv&id="+id+"&token="+s.tokenOf("ada")), "")
+	if out, _, _ := testkit.RunCommand(t, "", "why", "--admin", s.Admin[0], "--user", "ada"); !strings.Contains(out, id+"  delivered, silent") {
+		t.Errorf("gopush why --user prints\n%swant the states \"delivered, silent\"", out)
+	}
 }
 
 // A client program that is killed or hangs may not have read a message, although its operating

@@ -125,6 +125,8 @@ func (f *Facts) groupByClient() *clientSet {
 		case ownerOf(r) != owner{}:
 			owned = append(owned, r)
 			continue
+		case len(f.Groups) > 0 && isBlockingRead(r): // It is a worker, for which its group speaks.
+			continue
 		}
 		events = append(events, connectionEvent{r.Began, i, false})
 		end := latestEnd(r)

@@ -183,6 +183,8 @@ func (f *Facts) describeProgress(m *target, d *delivery, r *records.Record) stri
 		return ", acknowledged by the client's machine"
 	case wasKilled(r):
 		return ", result unknown: the node was killed"
+	case isBlockingRead(r):
+		return ", and the replies to its reads are not recorded"
 	case r.Sent < m.id && r.Open:
 		return ", but has not been sent the message"
 	case r.Sent < m.id:

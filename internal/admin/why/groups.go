@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"slices"
 
+	"gopush/internal/gateway/records"
 	"gopush/internal/message"
 )
 
 // Group is a consumer group of the key: readers that share its messages, as Redis clients do with
-// XREADGROUP. They do not subscribe, so they do not appear in the connection records.
+// XREADGROUP. They do not subscribe, so the connection records do not show what they have read.
 type Group struct {
 	Name string
 	// Holder has the user and the device whose position an XACK of the group moves. The user has the
@@ -17,6 +18,12 @@ type Group struct {
 	Last    int64 // ID of the last message read, or the group's start position
 	HasRead bool  // the group has read at least one message
 	Pending []message.Pending
+}
+
+// isBlockingRead reports whether r is an open connection that only waits for messages, with XREAD
+// or XREADGROUP. Unlike a subscription, it has no stored record and no position.
+func isBlockingRead(r *records.Record) bool {
+	return r.Protocol == "redis" && r.Open && r.After == records.AfterUnknown && r.Sent == 0
 }
 
 // findPending returns the pending entry of the message with the given ID if a consumer of g has
