@@ -10,11 +10,18 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// The latest release orders a certificate. No node orders another one after the upgrade, after the
-// return, or after the restore of a backup.
+// A release orders a certificate. No node orders another one after the upgrade, after the return to
+// the latest release, or after the restore of a backup.
 func TestACMECertificateSurvivesChangesOfVersion(t *testing.T) {
 	t.Parallel()
-	released, current := server.Released(t), testkit.BinaryPath()
+	t.Run("latest", func(t *testing.T) { checkCertificateSurvives(t, server.Released(t)) })
+	// Its record of a certificate has fewer fields.
+	t.Run("0.5.0", func(t *testing.T) { checkCertificateSurvives(t, server.Release(t, "0.5.0")) })
+}
+
+func checkCertificateSurvives(t *testing.T, released string) {
+	t.Parallel()
+	current := testkit.BinaryPath()
 	for _, store := range []string{"pebble", "redis", "postgres"} {
 		t.Run(store, func(t *testing.T) {
 			beginACMETest(t)
@@ -45,7 +52,7 @@ func TestACMECertificateSurvivesChangesOfVersion(t *testing.T) {
 				replaceNode("the restore", current, restored)
 			}
 			replaceNode("the upgrade", current, dir)
-			replaceNode("the return", released, dir)
+			replaceNode("the return", server.Released(t), dir)
 			expectOrders(t, ca, 1)
 		})
 	}

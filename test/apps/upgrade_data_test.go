@@ -123,6 +123,38 @@ func TestDataOfUsersIsRestoredFromABackupOfTheReleasedVersion(t *testing.T) {
 	})
 }
 
+// The webhook gets the events that have waited, and not those that it has already accepted.
+func TestEventsSurviveTheUpgrade(t *testing.T) {
+	t.Parallel()
+	testenv.Slow(t)
+	// The webhook's position has further data since 0.7.0.
+	t.Run("0.3.0", func(t *testing.T) { checkEventsSurvive(t, server.Release(t, "0.3.0")) })
+	t.Run("latest", func(t *testing.T) { checkEventsSurvive(t, server.Released(t)) })
+}
+
+func checkEventsSurvive(t *testing.T, released string) {
+	testkit.ForEachStore(t, []string{"pebble", "redis", "postgres"}, func(t *testing.T, store []string) {
+		r := startWebhookReceiver(t)
+		flags := append(r.flags("1h"), store...)
+		old := testkit.StartNodeWith(t, t.TempDir(), []string{released}, flags...)
+		connectForEvents(t, old, "accepted")
+		r.await(cameOnline, "accepted")
+		r.answerWith(http.StatusServiceUnavailable)
+		connectForEvents(t, old, "waiting")
+		testkit.Eventually(t, "the webhook refuses the event", func() bool { return len(r.allRequests()) > 1 })
+		stopNode(old)
+
+		r.answerWith(http.StatusNoContent)
+		testkit.StartNodeIn(t, old.Dir, flags...)
+		r.await(cameOnline, "waiting")
+		for _, request := range r.allRequests()[1:] {
+			if strings.Contains(request.Body, `"accepted"`) {
+				t.Errorf("the webhook gets an event again: %s", request.Body)
+			}
+		}
+	})
+}
+
 // The first node leaves an index of keys, a pending erasure, and jobs with priorities.
 func TestIndexErasuresAndPrioritiesSurviveAChangeOfVersion(t *testing.T) {
 	t.Parallel()

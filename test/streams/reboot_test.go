@@ -12,6 +12,7 @@ func TestStreamStaysOpenWhenRedisAndTheOnlyNodeReboot(t *testing.T) {
 	current := testkit.BinaryPath()
 	t.Run("same version", func(t *testing.T) { checkReboot(t, current, current) })
 	t.Run("upgrade", func(t *testing.T) { checkReboot(t, server.Released(t), current) })
+	t.Run("first format", func(t *testing.T) { checkReboot(t, server.Release(t, "0.7.0"), current) })
 	t.Run("return", func(t *testing.T) { checkReboot(t, current, server.Released(t)) })
 }
 

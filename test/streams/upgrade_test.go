@@ -73,7 +73,12 @@ func checkStreamsSurviveTheUpgrade(t *testing.T, released string) {
 
 func TestStreamsAreRestoredFromABackupOfTheReleasedVersion(t *testing.T) {
 	t.Parallel()
-	released, dir := server.Released(t), t.TempDir()
+	server.ForEachRelease(t, "0.4.0", checkStreamsAreRestored)
+}
+
+func checkStreamsAreRestored(t *testing.T, released string) {
+	t.Parallel()
+	dir := t.TempDir()
 	old := testkit.StartNodeWith(t, t.TempDir(), []string{released})
 	offset, file := storeStreams(t, old), filepath.Join(dir, "gopush.backup")
 	testkit.RunToEnd(t, exec.Command(released, "backup", file, "--admin", old.Admin[0]))
