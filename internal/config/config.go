@@ -195,7 +195,7 @@ type Config struct {
 	ClusterTLSKey         string   `group:"cluster" name:"cluster.tls-key" placeholder:"FILE" help:"Private key (PEM) of cluster.tls_cert."`
 	AdvertiseAdmin        []string `group:"cluster" name:"advertise-admin" placeholder:"HOST:PORT" help:"Addresses at which other nodes reach this node. If empty, the admin addresses are used. With the registry in the store, an admin address without a host, such as :6970, gets the address from which the node reaches the store."`
 	Relay                 string   `group:"cluster" default:"on" oneof:"on,off" help:"Whether this node relays the messages of keys that other nodes own to its subscribers. With off, a subscription to such a key fails with the reply -n, or with MOVED for Redis clients."`
-	LegacyRPC             string   `group:"cluster" name:"legacy-rpc" default:"off" oneof:"off,on" help:"Whether the web processes of gopush-cluster may call this node with net/rpc on its admin listeners. Calls are accepted from loopback and from trusted_networks."`
+	LegacyRPC             string   `group:"cluster" name:"legacy-rpc" default:"off" oneof:"off,on" help:"Whether the web processes of gopush-cluster may call this node with net/rpc on its admin listeners. Calls are accepted from trusted_networks, and from local programs that need no API key."`
 
 	// Limits on the resources of each client and of all clients together.
 	MaxMessageBytes               Bytes           `group:"limits" default:"1MiB" min:"1" max:"64MiB" reload:"yes" help:"Maximum size of a message's payload."`

@@ -11,3 +11,18 @@ func (c *Config) NeedsAPIKeyOnLoopback() bool {
 	expectsKey := len(c.APIKeys) > 0 || c.APIKeysFile != ""
 	return c.APIKeysOnLoopback == True || c.APIKeysOnLoopback == Auto && expectsKey
 }
+
+// loopbackWarnings warns about settings that expect callers whom the node would all refuse. Such a
+// node starts and looks healthy, and some protocols have no room for the cause of a refusal.
+func (c *Config) loopbackWarnings() (found Mistakes) {
+	knowsClients := c.HasJWT() || c.HookConnect != "" || len(c.Pusher) > 0
+	if len(c.TrustedProxies) > 0 && c.IsLocalOnly() && !knowsClients {
+		found = append(found, Mistake{Setting: "trusted_proxies", Text: `with auth = "none", the node refuses the clients that a proxy forwards; ` +
+			`set auth = "token", or public_without_auth = true if everybody who reaches the proxy may read the messages`})
+	}
+	if c.LegacyRPC == "on" && c.NeedsAPIKeyOnLoopback() && len(c.TrustedNetworks) == 0 {
+		found = append(found, Mistake{Setting: "legacy_rpc", Text: "the node refuses all calls, because local programs need an API key, which net/rpc cannot send; " +
+			"add 127.0.0.1/32 to trusted_networks"})
+	}
+	return found
+}

@@ -57,6 +57,7 @@ func (c Config) Warnings() (found Mistakes) {
 		}
 	})
 	found = append(found, c.AccessWarnings()...)
+	found = append(found, c.loopbackWarnings()...)
 	found = append(found, c.prefixWarnings()...)
 	found = append(found, c.namespaceWarnings()...)
 	found = append(found, c.pusherWarnings()...)

@@ -13,12 +13,40 @@ func TestWideTrustedProxiesCauseWarning(t *testing.T) {
 		"0.0.0.0/0": "everybody", "::/0": "everybody", "128.0.0.0/1": "much of the internet", "2000::/3": "much of the internet",
 		"10.0.0.0/8": "", "fd00::/8": "", "10.0.0.5/32": "",
 	} {
-		c, err := config.Load([]string{"--trusted-proxies=" + network}, nil)
+		c, err := config.Load([]string{"--auth=token", "--trusted-proxies=" + network}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if found := c.Warnings(); (len(found) > 0) != (want != "") || want != "" && !strings.Contains(found.Error(), want) {
 			t.Errorf("trusted_proxies = %s: warnings %v, want one of %q", network, found, want)
+		}
+	}
+}
+
+func TestSettingsThatAdmitNoCallerCauseWarning(t *testing.T) {
+	t.Parallel()
+	const secret = "0123456789abcdef0123456789abcdef"
+	const proxy, rpc = "--trusted-proxies=127.0.0.2/32 ", "--legacy-rpc=on --api-keys=web:" + secret + " "
+	for flags, want := range map[string]string{
+		proxy:                                           `set auth = "token", or public_without_auth = true`,
+		proxy + "--auth=token":                          "",
+		proxy + "--public-without-auth":                 "",
+		proxy + "--jwt.hmac-secret=" + secret:           "",
+		proxy + "--hooks.connect=http://127.0.0.1:3000": "",
+		proxy + `--pusher=[{"id":"1","key":"k","secret":"` + secret + `"}]`: "",
+
+		rpc:                                     "add 127.0.0.1/32 to trusted_networks",
+		rpc + "--trusted-networks=127.0.0.1/32": "",
+		rpc + "--api-keys-on-loopback=false":    "",
+		"--legacy-rpc=on":                       "",
+		"--api-keys=web:" + secret:              "",
+	} {
+		c, err := config.Load(strings.Fields(flags), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found := c.Warnings(); (len(found) > 0) != (want != "") || !strings.Contains(found.Error(), want) {
+			t.Errorf("%s: warnings %v, want %q", flags, found, want)
 		}
 	}
 }
