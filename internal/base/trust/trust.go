@@ -104,9 +104,12 @@ func (c Caller) NeedsKey() bool { return c.local == nil || c.local.Policy() != K
 // NeedsKeyToMonitor is like NeedsKey, for metrics and health checks.
 func (c Caller) NeedsKeyToMonitor() bool { return c.local == nil || c.local.Policy() == KeyAlways }
 
+// NeedsKeyByDefault reports whether only a default makes the caller need an API key.
+func (c Caller) NeedsKeyByDefault() bool { return c.local != nil && c.local.Policy() == KeyByDefault }
+
 // NoteRefusal records that a request of the caller was refused because it had no API key.
 func (c Caller) NoteRefusal(request string) {
-	if c.local != nil && c.local.Policy() == KeyByDefault && c.local.refusal.Load() == nil {
+	if c.NeedsKeyByDefault() && c.local.refusal.Load() == nil {
 		c.local.refusal.CompareAndSwap(nil, &Refusal{request, time.Now()})
 	}
 }

@@ -20,8 +20,7 @@ func (c *call) checkAccess() bool {
 	rights := c.command.rights
 	switch {
 	case !rights.has(beforeAuth) && !c.server.isAuthenticated(c.session) && !c.namesGuardedKeys():
-		c.session.caller().NoteRefusal("a Redis command")
-		c.error(textNoAuth)
+		c.refuseUnauthenticated()
 	case rights.has(adminOnly) && !c.session.is(admin):
 		c.errorf("NOPERM this user has no permissions to run the '%s' command: this is a public listener, use an admin listener (by default port 6970)", c.command.fullName)
 	case !c.checkRight(c.command.right):
@@ -33,6 +32,18 @@ func (c *call) checkAccess() bool {
 		return true
 	}
 	return false
+}
+
+// refuseUnauthenticated writes the error of Redis for a missing password. If only a default asks
+// for the password, the operator may not know of it, so the error then names the setting.
+func (c *call) refuseUnauthenticated() {
+	caller := c.session.caller()
+	caller.NoteRefusal("a Redis command")
+	if caller.NeedsKeyByDefault() {
+		c.error(textNoAuth + " Send an API key with AUTH; local programs need none only with api_keys_on_loopback = false.")
+		return
+	}
+	c.error(textNoAuth)
 }
 
 // inSubscriberMode reports whether the session is in RESP2 subscriber mode, in which ordinary

@@ -250,6 +250,10 @@ func TestLocalProgramsMayNeedAnAPIKey(t *testing.T) {
 		p.send(first)
 		clients.all = append(clients.all, command.Client{ID: int64(i), Session: p.session})
 	}
+	rule.SetPolicy(trust.KeyByDefault)
+	connect(t, f, s, 3, command.Trust{Admin: true, From: from}).wantReplies(
+		row{"PING", noAuth + " Send an API key with AUTH; local programs need none only with api_keys_on_loopback = false."})
+	connect(t, f, s, 4, command.Trust{Admin: true}).wantReplies(row{"PING", noAuth})
 	rule.SetPolicy(trust.KeyAlways)
 	late := connect(t, f, s, 2, command.Trust{Admin: true, From: from})
 	late.wantReplies(row{"PING", noAuth}, row{"AUTH ops s3cret", "+OK"}, row{"PING", "+PONG"}, row{"RESET", "+RESET"}, row{"PING", noAuth})
