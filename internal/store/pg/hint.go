@@ -20,6 +20,7 @@ func AddHint(err error) error {
 
 func hintFor(err error) string {
 	const findPrimary = "the server is a standby, or default_transaction_read_only is on; postgres.url must name the primary, and may name its standbys too"
+	const applySQL = `let an administrator apply the output of "gopush postgres sql --node-role ROLE" (with --schema if you have set postgres.schema)`
 	if err == nil {
 		return ""
 	}
@@ -44,9 +45,9 @@ func hintFor(err error) string {
 	case isTooManyConnections(err):
 		return "lower postgres.max_connections, raise the server's max_connections, or use PgBouncer"
 	case errors.Is(err, ErrNoRights): // The objects exist, so the right CREATE would not help.
-		return `let an administrator apply the output of "gopush postgres sql --node-role ROLE", or connect as the owner of the schema`
+		return applySQL + ", or connect as the owner of the schema"
 	case Code(err) == CodeNoRights:
-		return `let an administrator apply the output of "gopush postgres sql --node-role ROLE", or give the role the right CREATE on the database`
+		return applySQL + ", or give the role the right CREATE on the database"
 	case errors.Is(err, pgconn.ErrReadOnlyConnection):
 		return findPrimary
 	case strings.Contains(err.Error(), "unsupported startup parameter"):

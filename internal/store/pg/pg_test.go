@@ -215,7 +215,7 @@ func TestErrorsOfLoginHaveHints(t *testing.T) {
 	role := d.NewRole("right")
 	for url, hint := range map[string]string{
 		d.URLFor(role, "hunter2"):                         "postgres.password_file; invisible characters count",
-		d.URLFor(role, "right"):                           "gopush postgres sql",
+		d.URLFor(role, "right"):                           `sql --node-role ROLE" (with --schema`,
 		"postgres://postgres@" + d.Address() + "/missing": "CREATE DATABASE",
 		strings.Replace(d.URL(), "disable", "require", 1): "turn on ssl",
 	} {
