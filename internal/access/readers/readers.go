@@ -5,9 +5,13 @@ package readers
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"gopush/internal/store"
 )
+
+// stopDelay is how long a stopping node waits for the store to take its settings.
+const stopDelay = 2 * time.Second
 
 // Log logs the warnings of one node.
 type Log struct {
@@ -42,8 +46,13 @@ func (r *Log) warn(before, next Settings) {
 
 // Run compares the settings at the start with those in the store, and then saves each change.
 func (r *Log) Run(ctx context.Context) {
+	// CheckWasOpen also needs the settings of a node that has stopped right after its start.
+	storeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopDelay, cancel) })()
+
 	saved := newSavedSettings(r.items)
-	before, isFound, err := saved.load(ctx)
+	before, isFound, err := saved.load(storeCtx)
 	if err != nil {
 		r.logFailure(ctx, err)
 	}
@@ -52,7 +61,7 @@ func (r *Log) Run(ctx context.Context) {
 	}
 
 	for next := r.initial; ; {
-		if err := saved.save(ctx, next); err != nil {
+		if err := saved.save(storeCtx, next); err != nil {
 			r.logFailure(ctx, err)
 		}
 		select {
