@@ -31,7 +31,7 @@ func TestSDKInboxStaysRightInTwoTabsAndAfterReload(t *testing.T) {
 		s.open(second, "ada", "device: true", script)
 		second.awaitState("inbox", "live [*d *c] unread=2 more")
 		second.expectValue("gopush.device", device)
-		second.evaluate("inbox.markRead()")
+		second.expectValue("inbox.markRead(); states.inbox.at(-1)", "live [d c] unread=0 more") // before the node answers
 		first.awaitState("inbox", "live [d c b a] unread=0")
 
 		s.push(key, "e")
