@@ -77,6 +77,7 @@ func namespaces(backendURL string) []namespace.Namespace {
 		{Prefix: "hook:requested:", Resume: namespace.ResumeRequested},
 		{Prefix: "open:requested:", Resume: namespace.ResumeRequested},
 		{Prefix: "open:present:", Resume: namespace.ResumeHistory, History: users},
+		{Prefix: "open:private:", History: users},
 		{Prefix: "open:unstored:", Expire: new(time.Duration(0))},
 		{Prefix: "open:cache:", Cache: yes},
 		{Prefix: "open:wake:", WakeAfter: new(time.Hour)},

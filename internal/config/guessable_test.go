@@ -27,8 +27,10 @@ func TestGuessableSecretsAreRefusedUnlessAllowed(t *testing.T) {
 		"GOPUSH_JWT_HMAC_SECRET=-----BEGIN PUBLIC KEY-----":           "jwt.public_key",
 		"GOPUSH_HOOKS_SECRET={env.HOOK_SECRET}":                       "does not replace",
 		"GOPUSH_JWT_HMAC_SECRET=${KEY}":                               "does not replace",
+		"GOPUSH_JWT_HMAC_SECRET=$SECRET_OF_PRODUCTION":                "does not replace",
 		"GOPUSH_JWT_HMAC_SECRET=Set JWT_SECRET in .env":               "placeholder",
 		"GOPUSH_JWT_HMAC_SECRET=your-256-bit-secret":                  "placeholder",
+		`GOPUSH_PUSHER={"id":"1","key":"k","secret":"0123456789a"}`:   "fewer than 12 bytes",
 		"GOPUSH_API_KEYS=web:changeme":                                "placeholder",
 	}
 	for _, form := range secretForms {

@@ -131,21 +131,22 @@ func TestSettingsThatContradictPersonalAreRefused(t *testing.T) {
 	const own = "[[namespace]]\nprefix = 'a:'\npersonal = true\n"
 	const next = own + "[[namespace]]\n"
 	for file, want := range map[string]string{
-		own + "require_owner = true":                                           "<nil>",
-		own + "require_owner = false":                                          "require_owner = false is not possible",
-		own + "subscribe_markers = '$#'":                                       "subscribe_markers cannot be set",
-		next + "prefix = ''\nsubscribe_markers = '$'":                          "subscribe_markers cannot be set or inherited",
-		next + "prefix = ''\npersonal = true":                                  "the key of the events",
-		next + "prefix = 'b#c'\npersonal = true":                               "a part of a user's ID",
-		next + "prefix = 'a:#b'\npersonal = false":                             "a part of a user's ID",
-		next + "prefix = 'a:b#'\npersonal = false":                             "<nil>",
-		next + "prefix = 'a:b#'\ninbox = true\npersonal = false":               "an inbox whose prefix ends in #",
-		next + "prefix = 'a:b:'\npersonal = false":                             "<nil>",
-		next + "prefix = 'a:b#'\ninbox = true":                                 "<nil>",
-		next + "prefix = 'a:b#c#'\ninbox = true":                               "must have only one #",
-		"personal_key_prefix = 'a:#'\n" + own:                                  "<nil>",
-		"personal_key_prefix = 'a:#b#'\n" + own:                                "must have only one #",
-		own + "[[pusher]]\nid = '1'\nkey = 'k'\nsecret = 's'\nprefix = 'a:p:'": "overlaps a namespace with personal",
+		own + "require_owner = true":                                              "<nil>",
+		own + "require_owner = false":                                             "require_owner = false is not possible",
+		own + "subscribe_markers = '$#'":                                          "subscribe_markers cannot be set",
+		next + "prefix = ''\nsubscribe_markers = '$'":                             "subscribe_markers cannot be set or inherited",
+		next + "prefix = ''\npersonal = true":                                     "the key of the events",
+		next + "prefix = 'b#c'\npersonal = true":                                  "a part of a user's ID",
+		next + "prefix = 'a:#b'\npersonal = false":                                "a part of a user's ID",
+		next + "prefix = 'a:b#'\npersonal = false":                                "<nil>",
+		next + "prefix = 'a:b#'\ninbox = true\npersonal = false":                  "an inbox whose prefix ends in #",
+		next + "prefix = 'a:b:'\npersonal = false":                                "<nil>",
+		next + "prefix = 'a:b#'\ninbox = true":                                    "<nil>",
+		next + "prefix = 'a:b#c#'\ninbox = true":                                  "must have only one #",
+		"personal_key_prefix = 'a:#'\n" + own:                                     "<nil>",
+		"personal_key_prefix = 'b#'\n" + next + "prefix = 'b#'\npersonal = false": "cannot be set for personal_key_prefix",
+		"personal_key_prefix = 'a:#b#'\n" + own:                                   "must have only one #",
+		own + "[[pusher]]\nid = '1'\nkey = 'k'\nsecret = 's'\nprefix = 'a:p:'":    "overlaps a namespace with personal",
 	} {
 		if _, err := loadNamespaces(t, file); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q gives %v, want %s", file, err, want)

@@ -112,3 +112,13 @@ func TestInboxesKeepMessagesLongerUnlessDefaultExpireIsSet(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheDefaultLimitOfAKeySparesABacklog(t *testing.T) {
+	t.Parallel()
+	for value, want := range map[string][2]int{"": {1000, 100_000}, "1000": {1000, 0}, "5": {5, 0}} {
+		c, err := config.Load(nil, []string{"GOPUSH_MAX_STORED_PER_KEY=" + value})
+		if got := [2]int{c.StoredPerKey(), c.SparedPerKey()}; got != want || err != nil {
+			t.Errorf("with max_stored_per_key = %q, the limits are %v, error %v; want %v", value, got, err, want)
+		}
+	}
+}

@@ -31,4 +31,9 @@ func TestAPIKeyAsBasicPassword(t *testing.T) {
 			t.Errorf("%s %s with the password %q: got %d %v, want %d", tt.method, tt.url, tt.password, got.Status, got.Header, tt.want)
 		}
 	}
+
+	// A browser adds a password that it remembers to the requests of any site's page.
+	basic := "Basic " + base64.StdEncoding.EncodeToString([]byte("any:"+long))
+	expectStatus(t, http.StatusUnauthorized, "POST", n.AdminURL("/v1/push/k"), "Authorization", basic, "Origin", "https://site.example")
+	expectStatus(t, http.StatusUnauthorized, "POST", n.AdminURL("/v1/push/k"), "Authorization", basic, "Sec-Fetch-Site", "cross-site")
 }

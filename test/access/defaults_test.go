@@ -92,6 +92,7 @@ func TestLocalProgramsNeedAnAPIKeyOnceItExists(t *testing.T) {
 	expectStatus(t, http.StatusOK, "GET", n.OpsURL("/readyz"))
 	expectStatus(t, http.StatusOK, "POST", n.AdminURL("/1/admin/push/private?key=k&expire=60"))
 	expectStatus(t, http.StatusUnauthorized, "GET", n.AdminURL("/v1/me")) // as the console asks
+	expectStatus(t, http.StatusUnauthorized, "GET", n.AdminURL("/v1/keys"), "X-API-Key", "a-wrong-secret")
 	if got := status(); strings.Contains(got, "api_keys_on_loopback") {
 		t.Errorf("before any refusal, the status is %s", got)
 	}
@@ -103,7 +104,10 @@ func TestLocalProgramsNeedAnAPIKeyOnceItExists(t *testing.T) {
 	redis := testkit.Dial(t, n.Admin[0])
 	redis.Send(testkit.EncodeCommand("XRANGE", "k", "-", "+"))
 	redis.Expect("-NOAUTH")
-	testkit.Eventually(t, "the status reports the first refusal", func() bool { return strings.Contains(status(), "refused a request for /v1/backup") })
+	testkit.Eventually(t, "the status reports a refusal", func() bool { return strings.Contains(status(), "api_keys_on_loopback") })
+	if got := status(); !strings.Contains(got, "refused a request for /v1/backup") {
+		t.Errorf("the status is %s, want the first request without an API key", got)
+	}
 
 	testkit.WriteFile(t, file, nil)
 	n.Reload(`msg="configuration reloaded"`)
@@ -120,6 +124,7 @@ func TestAPIKeysOnLoopbackFollowsTheOperator(t *testing.T) {
 		push, metrics int
 	}{
 		{[]string{byDefault, "--api-keys-read=watch:" + testkit.ReadSecret, "--api-keys-push=shop:" + testkit.PushSecret}, http.StatusOK, http.StatusOK},
+		{[]string{byDefault, full}, http.StatusUnauthorized, http.StatusOK},
 		{[]string{byDefault, "--api-keys-file", empty}, http.StatusUnauthorized, http.StatusOK},
 		{[]string{full, "--api-keys-on-loopback=false"}, http.StatusOK, http.StatusOK},
 		{[]string{full, "--api-keys-on-loopback"}, http.StatusUnauthorized, http.StatusUnauthorized},

@@ -180,6 +180,7 @@ func TestPhoneHasTimeToFetchItsToken(t *testing.T) {
 	testenv.Slow(t)
 	n := startCourierNode(t, "--first-packet-timeout", "2s")
 	slow, silent := newPhone(n, javaSDK, "{}"), newPhone(n, javaSDK, "{}")
+	began := time.Now()
 	slow.open()
 	silent.open()
 	for range 2 { // The second round proves that a whole timeout has passed.
@@ -188,6 +189,9 @@ func TestPhoneHasTimeToFetchItsToken(t *testing.T) {
 	slow.succeed(slow.connect(signFor(t, "c1", nil)))
 
 	silent.readUntil(func() bool { return silent.conn == nil })
+	if waited := time.Since(began); waited < 11*time.Second {
+		t.Errorf("a phone without a token is closed after %v, want six times first_packet_timeout", waited)
+	}
 	if silent.hasGivenUp {
 		t.Errorf("a phone without a token gets the final close code %d", silent.closeCode)
 	}

@@ -1,12 +1,14 @@
 package deploy
 
 import (
+	"fmt"
 	"net/http"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
@@ -33,6 +35,21 @@ func TestNodeRefusesARedisWithItsDefaults(t *testing.T) {
 	flags = append(flags, "--redis.allow-loss")
 	expectVerdict(t, 0, "can lose acknowledged messages", flags...)
 	testkit.StartNode(t, flags...).ExpectProblems()
+}
+
+// A node reads the settings of Redis every 30 seconds.
+func TestRedisThatBecomesUnsafeIsAProblem(t *testing.T) {
+	t.Parallel()
+	redis := server.StartRedis(t, "--appendonly", "yes", "--appendfsync", "always")
+	n := testkit.StartNode(t, "--store", "redis", "--redis.address", redis.Addr, "--redis.allow-loss=false")
+	operator := testkit.Dial(t, redis.Addr)
+	operator.Send(testkit.EncodeCommand("CONFIG", "SET", "appendfsync", "no"))
+	operator.Expect("+OK")
+
+	isReported := func() bool { return strings.Contains(fmt.Sprint(n.Status().Problems), "Redis now has appendfsync no") }
+	if !testkit.PollFor(30*time.Second+testkit.WaitTimeout, isReported) {
+		t.Errorf("the problems are %+v, want one about appendfsync", n.Status().Problems)
+	}
 }
 
 func TestSentinelNeedsWaitReplicas(t *testing.T) {

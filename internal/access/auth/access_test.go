@@ -129,3 +129,17 @@ func TestMarkersReserveKeys(t *testing.T) {
 		expectVerdict(t, ignoring, auth.Query{Action: auth.Publish, Key: tt.key, User: tt.user}, auth.Allowed)
 	}
 }
+
+func TestOpenNodeReservesKeysOnlyAgainstClientsOfAnUnexpectedProxy(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		isLocalOnly, isForwarded, isAllowed bool
+	}{{true, true, false}, {true, false, true}, {false, true, true}} {
+		a := newAccess(true)
+		a.IsLocalOnly = tt.isLocalOnly
+		got := a.Decide(auth.Query{Action: auth.Subscribe, Key: "inbox:#bob", User: "ada", IsForwarded: tt.isForwarded})
+		if (got == auth.Allowed) != tt.isAllowed {
+			t.Errorf("with %+v, the verdict is %d", tt, got)
+		}
+	}
+}

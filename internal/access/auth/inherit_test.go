@@ -39,3 +39,27 @@ func TestInheritedPermissionRevealsNothingToClientsThatMayNotSubscribe(t *testin
 		}
 	}
 }
+
+// A rule always has a class for the history, so only one that differs is the operator's choice.
+func TestOnlyAChosenHistoryLimitsResuming(t *testing.T) {
+	t.Parallel()
+	const users = namespace.Users
+	for _, tt := range []struct {
+		isRule  bool
+		history namespace.Class
+		user    string
+		want    bool
+	}{
+		{false, namespace.Unset, "", true},
+		{false, users, "", false},
+		{false, users, "ada", true},
+		{true, users, "", true},
+		{true, namespace.Nobody, "ada", false},
+	} {
+		a := newAccess(false, namespace.Namespace{Prefix: "chat:", Subscribe: users, History: tt.history, IsRule: tt.isRule})
+		q := auth.Query{Key: "chat:1", User: tt.user, WithRules: true, IsConnected: true}
+		if got := a.MayResume(q, true, nil); got != tt.want {
+			t.Errorf("with %+v, MayResume = %v", tt, got)
+		}
+	}
+}

@@ -164,6 +164,14 @@ func TestParseSetSkipsUnusableKeys(t *testing.T) {
 	}
 }
 
+func TestSharedSecretBesideAPublicKeyCountsAsPrivate(t *testing.T) {
+	t.Parallel()
+	set, err := jwtkey.Parse([]byte(`{"keys":[{"kty":"oct","k":"AAAA"},` + ecJWK(newECDSA(), "") + "]}"))
+	if err != nil || !set.Private {
+		t.Errorf("Private = %v, error %v; want true", set.Private, err)
+	}
+}
+
 func TestParseSetSkipsAKeyWhosePrivatePartIsPublished(t *testing.T) {
 	t.Parallel()
 	safe, exposed := newECDSA(), newECDSA()

@@ -56,6 +56,28 @@ func TestForwardedRequestIsNotLocal(t *testing.T) {
 	}
 }
 
+// The status report names the first refusal, unless the operator has chosen the policy.
+func TestOnlyTheDefaultPolicyReportsItsFirstRefusal(t *testing.T) {
+	t.Parallel()
+	rule := new(trust.Rule)
+	local := rule.Classify(trust.Connection{Listener: loopback, Peer: loopback})
+	rule.SetPolicy(trust.KeyAlways)
+	local.NoteRefusal("chosen")
+
+	rule.SetPolicy(trust.KeyByDefault)
+	rule.Classify(trust.Connection{Listener: loopback, Peer: remote}).NoteRefusal("remote")
+	local.NoteRefusal("first")
+	local.NoteRefusal("second")
+	if got := rule.FirstRefusal(); got == nil || got.Request != "first" {
+		t.Errorf("FirstRefusal() = %v, want the first local one under the default policy", got)
+	}
+
+	rule.SetPolicy(trust.KeyAlways)
+	if got := rule.FirstRefusal(); got != nil {
+		t.Errorf("after the operator has chosen a policy, FirstRefusal() = %v, want nil", got)
+	}
+}
+
 func TestPagesAllowOnlyPermittedOrigins(t *testing.T) {
 	t.Parallel()
 	local := new(trust.Rule).Classify(trust.Connection{Listener: loopback, Peer: loopback})

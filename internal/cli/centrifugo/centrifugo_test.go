@@ -286,6 +286,7 @@ func TestUnreadableFilesAreRefused(t *testing.T) {
 		"{\n\"port\": 1\n\"api_key\": \"hunter2\"}":      "line 3 is not valid JSON",
 		"{\"port\": 1,\n\"port\": 2}":                    `line 2 is not valid JSON: "port" is given twice`,
 		"{\"port\": 1 /* no end":                         "line 1 is not valid JSON",
+		"{\"port\": 1,\n# a comment\n\"debug\": true}":   "line 2 is not valid JSON",
 		"port = 1\napi_key = hunter2":                    "line 2 is not valid TOML",
 		"port: 1\n---\napi_key: hunter2":                 "several YAML documents",
 		"client:\n\tinsecure: true":                      "indent with spaces",

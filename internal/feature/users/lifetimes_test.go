@@ -72,6 +72,20 @@ func TestRevocationLastsAsLongAsTheAcceptedTokens(t *testing.T) {
 	}
 }
 
+func TestUnsavedLifetimeCountsUntilItsTokenHasEnded(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.cfg.FollowsTokens = func() bool { return true }
+	s, start := f.open(t), f.now
+	s.NoteLifetime(10 * day)
+	for age, counts := range map[time.Duration]bool{9 * day: true, 11 * day: false} {
+		f.now = start.Add(age)
+		if end, err := s.endOfTokens(t.Context()); err != nil || (end != 0) != counts {
+			t.Errorf("after %v, endOfTokens = %d, %v; want an end: %v", age, end, err, counts)
+		}
+	}
+}
+
 func TestOldestRevocationMakesRoom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

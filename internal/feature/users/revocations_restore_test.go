@@ -1,15 +1,20 @@
 package users
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
+
+	"gopush/internal/store"
 )
 
 // losingStore is a fixture that can lose its revocations.
 type losingStore struct {
 	*fixture
 	created int64
+	reads   int // calls of GetItems
 }
 
 func newLosingStore(t *testing.T) *losingStore {
@@ -19,6 +24,11 @@ func newLosingStore(t *testing.T) *losingStore {
 }
 
 func (s *losingStore) Created() int64 { return s.created }
+
+func (s *losingStore) GetItems(ctx context.Context, set string, names []string) ([]*store.Item, error) {
+	s.reads++
+	return s.fixture.GetItems(ctx, set, names)
+}
 
 func (s *losingStore) lose(t *testing.T) {
 	t.Helper()
@@ -71,9 +81,13 @@ func TestNothingIsWrittenBackWithoutALossOrAfterTheEnd(t *testing.T) {
 	s := newLosingStore(t)
 	rs := newRevocations(&s.cfg)
 	mustRevoke(t, rs, "a")
-	s.failures = 1
+	s.failures, s.reads = 1, 0
+	if err := rs.restoreAfterLoss(t.Context()); err != nil || s.reads > 0 {
+		t.Errorf("without a loss, there are %d reads and the error %v, want no call of the store", s.reads, err)
+	}
+	s.created++
 	if err := rs.restoreAfterLoss(t.Context()); err != nil {
-		t.Errorf("the store was called without a loss: %v", err)
+		t.Errorf("after a loss of other data, there is a write: %v", err)
 	}
 
 	s.failures, s.now = 0, s.now.Add(25*time.Hour)
@@ -82,5 +96,16 @@ func TestNothingIsWrittenBackWithoutALossOrAfterTheEnd(t *testing.T) {
 	err := rs.restoreAfterLoss(t.Context())
 	if n, _ := s.CountItems(t.Context(), revokedSet); err != nil || n != 0 || len(rs.recent) != 0 {
 		t.Errorf("the store has %d items and the node %d users, error %v; want none", n, len(rs.recent), err)
+	}
+}
+
+func TestOrdinaryReminderCausesNoReadOfAllRevocations(t *testing.T) {
+	t.Parallel()
+	rs := newRevocations(&newFixture(t).cfg)
+	if err := errors.Join(rs.load(t.Context()), rs.remindNodes(t.Context()), rs.sync(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if rs.reads.needsAll.Load() {
+		t.Error("the node will read all revocations, although none was written back")
 	}
 }

@@ -155,7 +155,7 @@ func testDuplicateWindowChanged(t *testing.T, open Open) {
 }
 
 func testDuplicateOfBriefIdemKey(t *testing.T, open Open) {
-	const brief = message.BriefIdemPrefix + "a"
+	const brief = "gopush-auto-a" // The SDKs rely on this prefix, and on the 15 minutes.
 	f := newFixture(t, open, 0)
 	// Each key gets its message n. In the key "version", that message replaces the one before.
 	entries := func(n int) []store.Entry {
@@ -165,7 +165,7 @@ func testDuplicateOfBriefIdemKey(t *testing.T, open Open) {
 	}
 	mixed := []store.Entry{f.idemEntry(brief, "mixed", 0, -1), f.idemEntry("own", "mixed", 1, 0)}
 	f.wantResults(append(entries(0), mixed...), "", "", "", "", "")
-	f.clock.advance(message.BriefIdemWindow - time.Second)
+	f.clock.advance(15*time.Minute - time.Second)
 	f.wantResults(entries(1), "0", "0", "0")
 	f.clock.advance(time.Second)
 	f.wantResults(entries(1), "", "", "0")
