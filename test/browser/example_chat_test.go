@@ -125,7 +125,7 @@ func TestChatExampleSendsEachMessageOnce(t *testing.T) {
 		ada.awaitField("#text", "")
 
 		// The node gets neither message.
-		network.node.HoldRequests("\x81") // Each text frame of WebSocket begins with this byte.
+		network.node.HoldRequests("") // Frames are compressed and masked, so they have no marker.
 		send("two")
 		send("three")
 		testkit.Eventually(t, "the message is on its way", func() bool { return network.node.HeldRequests.Load() > 0 })
