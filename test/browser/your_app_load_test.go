@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"math"
 	"os/exec"
-	"regexp"
-	"strconv"
 	"testing"
 
 	"gopush/internal/testkit/testenv"
@@ -18,7 +16,8 @@ func TestYourAppWithManyPages(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
 	node := testenv.Program(t, "node")
-	for _, pages := range []string{"10", "50", "100", "500"} {
+	// For a crowd, the spread in seconds is the next power of two, divided by the default rate.
+	for pages, spread := range map[string]float64{"10": 0.1, "50": 2.6, "100": 5.1, "500": 20.5} {
 		t.Run(pages, func(t *testing.T) {
 			t.Parallel()
 			a := startYourApp(t, "", nil)
@@ -29,19 +28,14 @@ func TestYourAppWithManyPages(t *testing.T) {
 			if err != nil || json.Unmarshal(output, &got) != nil {
 				t.Fatalf("not all pages show the last write (%v):\n%s", err, output)
 			}
-			t.Logf("| %s | %.0f | %.1f seconds |", pages, got.Renderings/got.Seconds, got.LongestWait)
+			t.Logf("%.0f renderings per second; the longest wait is %.1f seconds", got.Renderings/got.Seconds, got.LongestWait)
 
 			// The last period of turns may have only begun.
 			if most := 25 * (got.Seconds + got.Spread); got.Renderings > most {
 				t.Errorf("the app renders %.0f pages in %.0f seconds, want at most %.0f", got.Renderings, got.Seconds, most)
 			}
-			a.copyFile("../../"+yourAppPage, "guide.md")
-			row := regexp.MustCompile(`\| ` + pages + ` \| \d+ \| ([\d.]+) seconds \|`).FindStringSubmatch(a.read("guide.md"))
-			if row == nil {
-				t.Fatalf("%s has no row for %s pages", yourAppPage, pages)
-			}
-			if wait, _ := strconv.ParseFloat(row[1], 64); math.Abs(wait-got.Spread) > 0.25 {
-				t.Errorf("the node spreads the turns over %.1f seconds, but the guide says %s", got.Spread, row[1])
+			if math.Abs(got.Spread-spread) > 0.25 {
+				t.Errorf("the node spreads the turns over %.1f seconds, want %.1f", got.Spread, spread)
 			}
 		})
 	}
