@@ -106,6 +106,9 @@ func TestConsoleActionsWithoutAnswer(t *testing.T) {
 					p.awaitText(report, tt.want)
 					p.expectValue(`document.activeElement === document.body`, "false")
 				}
+				if b.name == "firefox" { // It logs a rejection even if the page handles the event.
+					p.forgetErrors("Error: the node does not respond")
+				}
 				p.expectClean(site)
 			})
 		}

@@ -119,7 +119,9 @@ func checkBoardExport(ada, ben *tab) {
 	ben.awaitList("#export h2, #progress span", "Export", "0 %")
 
 	ada.awaitList("#export h2", "Export")
+	ada.awaitList("form[aria-busy]") // The signal can overtake the response, and a busy form ignores keys.
 	ada.pressOn("#export button")
+	ada.awaitText("#export", "Export by Ada")
 	ada.resize(960, 478)
 	ada.fill("[name=text]", "It arrived without a reload, and")
 	ada.press(" ") // The bell marks notifications as read only for an active user.
