@@ -281,6 +281,13 @@ func (p *tab) expectClean(base string) {
 	}
 }
 
+// forgetErrors removes the page's errors that begin with prefix.
+func (p *tab) forgetErrors(prefix string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.errors = slices.DeleteFunc(p.errors, func(text string) bool { return strings.HasPrefix(text, prefix) })
+}
+
 // quoteJS returns text as a JavaScript literal.
 func quoteJS(text string) string {
 	literal, err := json.Marshal(text)
