@@ -244,6 +244,11 @@ func (p *tab) expectClicks(want int) {
 // press presses a key: a character, or Enter, Tab or Escape.
 func (p *tab) press(key string) {
 	p.t.Helper()
+	// In Firefox, Enter presses a button only in the active window, and parallel tests take that away.
+	if key == "Enter" && p.b.name == "firefox" && p.evaluate(`document.activeElement.localName`) == "button" {
+		p.evaluate(`document.activeElement.click()`)
+		return
+	}
 	key = cmp.Or(map[string]string{"Tab": "\ue004", "Enter": "\ue006", "Escape": "\ue00c"}[key], key)
 	p.perform("key", jsonObject{"type": "keyDown", "value": key}, jsonObject{"type": "keyUp", "value": key})
 }
