@@ -228,6 +228,8 @@ func consoleKeysOfDots(t *testing.T, b *browser) {
 
 func consoleAtPhoneSize(t *testing.T, b *browser) {
 	const key = "inbox:acme-corporation#user-81f30eef-42"
+	// An inline element cuts nothing off, although Firefox gives it a scrollWidth.
+	const isUncut = `e => getComputedStyle(e).display === "inline" || e.scrollWidth <= e.clientWidth`
 	n := testkit.StartNode(t, "--auth", "token")
 	subscribeWithoutHeartbeats(n, key, n.RegisterToken(url.PathEscape(key), ""))
 	p := b.newConsoleTab(t)
@@ -235,7 +237,7 @@ func consoleAtPhoneSize(t *testing.T, b *browser) {
 	for _, screen := range []string{"keys", "connections"} {
 		p.openConsole(n.AdminURL("/#/" + screen))
 		p.awaitText("tbody", key)
-		p.await(`[...document.querySelectorAll(".cut:first-child, .cut:first-child a")].every(e => e.scrollWidth <= e.clientWidth)`)
+		p.await(`[...document.querySelectorAll(".cut:first-child, .cut:first-child a")].every(` + isUncut + `)`)
 	}
 	p.click("Overview")
 	p.click("24 h")
@@ -245,5 +247,5 @@ func consoleAtPhoneSize(t *testing.T, b *browser) {
 	p.resize(920, 740)
 	p.click("Connections")
 	p.awaitText("tbody", key)
-	p.await(`[...document.querySelectorAll(".scroll, .fold a")].every(e => e.scrollWidth <= e.clientWidth)`)
+	p.await(`[...document.querySelectorAll(".scroll, .fold a")].every(` + isUncut + `)`)
 }

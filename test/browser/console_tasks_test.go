@@ -137,7 +137,7 @@ func consoleSupport(t *testing.T, b *browser) {
 	}
 	p.expectClicks(1)
 	p.fill("main input", "other")
-	p.awaitText("tbody", "No actions are recorded for the key \u2068other")
+	p.await(`document.querySelector("tbody").textContent.includes("No actions are recorded for the key \u2068other")`)
 	p.expectClean(n.AdminURL(""))
 }
 
