@@ -1,8 +1,6 @@
 package compat
 
 import (
-	"encoding/json"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -85,17 +83,14 @@ func (in installation) start(t *testing.T, dir, binary string) *testkit.Node {
 }
 
 // post sends a request as the installation's backend.
-func (in installation) post(n *testkit.Node, path, body string) (response struct{ Token string }) {
+func (in installation) post(n *testkit.Node, path, body string) struct{ Token string } {
 	n.T.Helper()
 	var header []string
 	if in.apiKey != "" {
 		header = []string{"X-API-Key", in.apiKey}
 	}
 	a := testkit.DoHTTP(n.T, "POST", n.AdminURL(path), body, header...)
-	if err := json.Unmarshal([]byte(a.Body), &response); err != nil || a.Status >= http.StatusMultipleChoices {
-		n.T.Fatalf("POST %s answers %d %s", path, a.Status, a.Body)
-	}
-	return response
+	return testkit.ParseJSON[struct{ Token string }](n.T, a)
 }
 
 var printedAPIKey = regexp.MustCompile(`GOPUSH_API_KEY=(\w+)`)
