@@ -12,8 +12,8 @@ func (c *Config) NeedsAPIKeyOnLoopback() bool {
 	return c.APIKeysOnLoopback == True || c.APIKeysOnLoopback == Auto && expectsKey
 }
 
-// loopbackWarnings warns about settings that expect callers whom the node would all refuse. Such a
-// node starts and looks healthy, and some protocols have no room for the cause of a refusal.
+// loopbackWarnings warns if the node would refuse every client of a proxy, or every net/rpc call.
+// Such a node starts and looks healthy, and some protocols cannot report the cause of a refusal.
 func (c *Config) loopbackWarnings() (found Mistakes) {
 	knowsClients := c.HasJWT() || c.HookConnect != "" || len(c.Pusher) > 0
 	if len(c.TrustedProxies) > 0 && c.IsLocalOnly() && !knowsClients {

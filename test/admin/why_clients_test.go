@@ -34,7 +34,7 @@ func TestWhyOfConsumerGroup(t *testing.T) {
 	n.ExpectWhy("k", id, "unknown", `Acknowledged by consumer group "mailer"`)
 }
 
-// A blocking read is no subscription, so nothing shows on its connection what it has received.
+// A blocking read is not a subscription, so the node does not record which messages it returns.
 func TestWhyOfBlockingReads(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

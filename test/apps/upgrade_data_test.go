@@ -127,7 +127,7 @@ func TestDataOfUsersIsRestoredFromABackupOfTheReleasedVersion(t *testing.T) {
 func TestEventsSurviveTheUpgrade(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	// The webhook's position has further data since 0.7.0.
+	// The stored position of the webhook has fewer fields in 0.3.0.
 	t.Run("0.3.0", func(t *testing.T) { checkEventsSurvive(t, server.Release(t, "0.3.0")) })
 	t.Run("latest", func(t *testing.T) { checkEventsSurvive(t, server.Released(t)) })
 }

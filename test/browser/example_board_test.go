@@ -119,7 +119,8 @@ func checkBoardExport(ada, ben *tab) {
 	ben.awaitList("#export h2, #progress span", "Export", "0 %")
 
 	ada.awaitList("#export h2", "Export")
-	ada.awaitList("form[aria-busy]") // The signal can overtake the response, and a busy form ignores keys.
+	// The refresh can arrive before the response to Cancel, and a busy form cannot be submitted.
+	ada.awaitList("form[aria-busy]")
 	ada.pressOn("#export button")
 	ada.awaitText("#export", "Export by Ada")
 	ada.resize(960, 478)

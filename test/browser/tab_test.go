@@ -244,7 +244,8 @@ func (p *tab) expectClicks(want int) {
 // press presses a key: a character, or Enter, Tab or Escape.
 func (p *tab) press(key string) {
 	p.t.Helper()
-	// In Firefox, Enter presses a button only in the active window, and parallel tests take that away.
+	// In Firefox, Enter presses a button only in the active window, which a parallel test can
+	// change at any time.
 	if key == "Enter" && p.b.name == "firefox" && p.evaluate(`document.activeElement.localName`) == "button" {
 		p.evaluate(`document.activeElement.click()`)
 		return
