@@ -4,15 +4,39 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"gopush/internal/cli/localpg"
 )
+
+var warnOfClock sync.Once
+
+// startCPU starts to measure the CPU time of the process, and of its children if they do the work.
+// The function stop ends the measurement.
+func (t *Target) startCPU() (stop func() (time.Duration, error), err error) {
+	pids := []int{t.PID}
+	if t.forks {
+		pids = localpg.Processes(t.PID)
+	}
+	clock, err := startTaskClock(pids)
+	if err == nil {
+		return clock.stop, nil
+	}
+	// Containers and some distributions forbid the task clock.
+	warnOfClock.Do(func() { log.Printf("the CPU times may be too low: %v", err) })
+	start, err := t.cpu()
+	return func() (time.Duration, error) {
+		end, err := t.cpu()
+		return end.since(start), err
+	}, err
+}
 
 // cpuTimes holds the CPU times that the processes of a server have used up to one moment.
 type cpuTimes struct {

@@ -1,6 +1,8 @@
 package measure
 
 import (
+	"bufio"
+	"os/exec"
 	"testing"
 	"time"
 )
@@ -22,5 +24,29 @@ func TestCPUTimeOfChildrenThatStartOrEnd(t *testing.T) {
 		if got := test.later.since(earlier); got != test.want {
 			t.Errorf("%s: the CPU time is %v, want %v", name, got, test.want)
 		}
+	}
+}
+
+func TestCPUTimeIncludesAChildThatHasEnded(t *testing.T) {
+	t.Parallel()
+	// After its first line of input, the shell starts a child that works for a second of CPU time.
+	shell := exec.CommandContext(t.Context(), "sh", "-c", "read x; (ulimit -t 1; while :; do :; done); echo; read x")
+	in, _ := shell.StdinPipe()
+	out, _ := shell.StdoutPipe()
+	if err := shell.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { shell.Wait() })
+
+	stop, err := (&Target{PID: shell.Process.Pid, forks: true}).startCPU()
+	if err != nil {
+		t.Fatal(err)
+	}
+	in.Write([]byte("\n"))
+	if _, err := bufio.NewReader(out).ReadByte(); err != nil {
+		t.Fatal(err)
+	}
+	if used, err := stop(); used < time.Second/2 || err != nil {
+		t.Errorf("the CPU time is %v with the error %v, want about a second", used, err)
 	}
 }

@@ -62,7 +62,8 @@ func (t *Target) mallocs() (objects float64, err error) {
 	return stat.Mallocs, err
 }
 
-// meter measures the resources that a server uses between the calls of newMeter and meter.read.
+// meter measures the resources that a server uses between the calls of newMeter and meter.read. It
+// can be read only once.
 type meter struct {
 	start  time.Time
 	gauges []*gauge // one per process
@@ -71,7 +72,7 @@ type meter struct {
 // gauge holds the counters of one process at the start of a measurement.
 type gauge struct {
 	target        Target
-	cpu           cpuTimes
+	stopCPU       func() (time.Duration, error)
 	switches      int64
 	mallocs       float64 // allocations at the start
 	requestAllocs float64 // allocations that the node makes to answer one request for /stat
@@ -128,12 +129,12 @@ func newGauge(t Target) (*gauge, error) {
 	if m.switches, err = t.switches(); err != nil {
 		return nil, err
 	}
-	m.cpu, err = t.cpu()
+	m.stopCPU, err = t.startCPU()
 	return m, err
 }
 
 func (m *gauge) read() (c Cost, err error) {
-	cpu, err := m.target.cpu()
+	cpu, err := m.stopCPU()
 	if err != nil {
 		return c, err
 	}
@@ -146,7 +147,7 @@ func (m *gauge) read() (c Cost, err error) {
 		return c, err
 	}
 	rss, err := m.target.rss()
-	c.CPU = float64(cpu.since(m.cpu).Nanoseconds()) / 1000
+	c.CPU = float64(cpu.Nanoseconds()) / 1000
 	c.Switches = float64(switches - m.switches)
 	c.Allocs = max(0, mallocs-m.mallocs-m.requestAllocs)
 	c.RSS = float64(rss)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -37,23 +36,6 @@ func shareFileLimit() error {
 }
 
 func hasExited(pid int) bool { return strings.Contains(readProc(pid, "stat"), ") Z ") }
-
-// cpuTime returns the CPU time of a process and of its children, including those that have ended.
-// See proc_pid_stat(5) and clock_getcpuclockid(3).
-func cpuTime(pid int) time.Duration {
-	const childrenUser, childrenSystem, tick = 15, 16, 10 * time.Millisecond
-	var own unix.Timespec
-	stat := strings.Fields(readProc(pid, "stat"))
-	if len(stat) <= childrenSystem || unix.ClockGettime(int32(^pid<<3|2), &own) != nil {
-		return 0
-	}
-	ticks := numberAfter(stat[childrenUser], "") + numberAfter(stat[childrenSystem], "")
-	total := time.Duration(own.Nano()) + time.Duration(ticks)*tick
-	for child := range strings.FieldsSeq(readProc(pid, fmt.Sprintf("task/%d/children", pid))) {
-		total += cpuTime(int(numberAfter(child, "")))
-	}
-	return total
-}
 
 // residentMB returns the resident memory of a process in megabytes, without its mapped files.
 func residentMB(pid int) float64 {
