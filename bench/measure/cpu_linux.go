@@ -8,15 +8,12 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"gopush/internal/cli/localpg"
 )
-
-var warnOfClock sync.Once
 
 // startCPU starts to measure the CPU time of the process, and of its children if they do the work.
 // The function stop ends the measurement.
@@ -30,7 +27,7 @@ func (t *Target) startCPU() (stop func() (time.Duration, error), err error) {
 		return clock.stop, nil
 	}
 	// Containers and some distributions forbid the task clock.
-	warnOfClock.Do(func() { log.Printf("the CPU times may be too low: %v", err) })
+	log.Printf("the CPU time may be too low: %v", err)
 	start, err := t.cpu()
 	return func() (time.Duration, error) {
 		end, err := t.cpu()
