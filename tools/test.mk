@@ -104,11 +104,15 @@ $(LATER_STEPS): export TESTENV := $(SELECTION)
 $(LATER_STEPS): runner
 LATER := RAPID_CHECKS=$(CHECKS) $(STAGE)
 
+# The race detector needs cgo, with which Pebble would compile and test a compressor in C. The tag
+# selects the one in Go, which the released binary has.
+RACE := -race -tags $(TAGS),pebblegozstd
+
 test-ci:
 	@$(LATER) -packages ci 'selected tests with servers' $(GOTEST)
 
 test-core:
-	@CGO_ENABLED=1 TESTENV=quick $(LATER) -packages core -details bin/race-details.txt 'race detector on the core' $(GOTEST) -race
+	@CGO_ENABLED=1 TESTENV=quick $(LATER) -packages core -details bin/race-details.txt 'race detector on the core' $(GOTEST) $(RACE)
 
 test-servers:
 	@$(LATER) -packages servers 'tests with servers' $(GOTEST)
@@ -117,7 +121,7 @@ test-alone:
 	@$(LATER) -packages alone 'conformance of streams' $(GOTEST)
 
 test-race:
-	@CGO_ENABLED=1 $(LATER) -packages race 'race detector' $(GOTEST) -race -p $$(($(PACKAGES) + 1))
+	@CGO_ENABLED=1 $(LATER) -packages race 'race detector' $(GOTEST) $(RACE) -p $$(($(PACKAGES) + 1))
 
 test-faults:
 	@CGO_ENABLED=1 $(STAGE) 'fault injection' $(GOTEST) -race -tags $(TAGS),proof ./internal/testkit/fault
@@ -126,7 +130,7 @@ test-tools:
 	@CGO_ENABLED=1 $(STAGE) 'tools module' $(GO) -C tools test -count=1 -race -vet=off ./...
 
 race-all:
-	@CGO_ENABLED=1 $(LATER) -packages all 'race detector' $(GO) test -json -count=1 -vet=off -race -timeout $(PACKAGE_TIMEOUT)
+	@CGO_ENABLED=1 $(LATER) -packages all 'race detector' $(GO) test -json -count=1 -vet=off $(RACE) -timeout $(PACKAGE_TIMEOUT)
 
 race-shortened:
 	@$(STAGE) -packages shortened 'embedded store' $(GOTEST)
