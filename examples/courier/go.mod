@@ -1,6 +1,6 @@
 module gopush/examples/courier
 
-go 1.26.8
+go 1.27.0
 
 require (
 	github.com/centrifugal/centrifuge-go v0.12.1
