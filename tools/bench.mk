@@ -75,14 +75,14 @@ bin/durable-streams-caddy:
 	mv bin/caddy $@
 
 # Mercure is under the AGPL, so it is built as its own program, and no module of gopush requires it.
-# It needs Go 1.27. "go install" refuses a module with a replace directive, hence the empty module.
+# "go install" refuses a module with a replace directive, hence the empty module.
 # MERCURE_UPGRADES can list newer versions of its dependencies, each as MODULE@VERSION.
 MERCURE := github.com/dunglas/mercure/caddy/mercure
-bin/mercure: | bin new-go
+bin/mercure: | bin
 	mkdir -p $@-build
 	echo 'module hub' >$@-build/go.mod
-	$(NEW_GO) -C $@-build get $(MERCURE)@v1.1.7 $(MERCURE_UPGRADES)
-	$(NEW_GO) -C $@-build build -tags nobadger,nomysql,nopgx -o ../mercure $(MERCURE)
+	$(GO) -C $@-build get $(MERCURE)@v1.1.7 $(MERCURE_UPGRADES)
+	$(GO) -C $@-build build -tags nobadger,nomysql,nopgx -o ../mercure $(MERCURE)
 	rm -r $@-build
 
 bin/gopush-release: FORCE | bin

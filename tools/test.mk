@@ -1,7 +1,7 @@
 # The tests and the checks. The Makefile includes this file.
 
-.PHONY: check test-all check-release race check-packages runner deps deps-ci guest-deps new-go
-.PHONY: test test-ci test-core test-servers test-alone test-race test-faults test-tools test-portable test-new-go
+.PHONY: check test-all check-release race check-packages runner deps deps-ci guest-deps
+.PHONY: test test-ci test-core test-servers test-alone test-race test-faults test-tools test-portable
 .PHONY: race-all race-shortened redis-next fuzz mutate soak proof
 
 # A check is a series of steps, which the runner makes one after another, with the name of the check
@@ -15,8 +15,8 @@ check: STEPS := lint test stage-deps-ci test-ci test-core
 test-all: ## Run all tests but the repetitions, and install Redis, PostgreSQL and browsers for them (needs root on Debian 12)
 test-all: STEPS := $(ALL_STEPS)
 
-check-release: ## Run the linters and all tests, with the repetitions, the other systems and the newest Go (needs root on Debian 12)
-check-release: STEPS := lint stage-lint-systems $(ALL_STEPS) stage-simulate-twice test-portable test-new-go
+check-release: ## Run the linters and all tests, with the repetitions and the other systems (needs root on Debian 12)
+check-release: STEPS := lint stage-lint-systems $(ALL_STEPS) stage-simulate-twice test-portable
 
 race: ## Run all tests with the race detector, including those that start servers (about 30 minutes)
 race: STEPS := build stage-deps test-faults test-tools race-all race-shortened
@@ -138,23 +138,9 @@ race-shortened:
 test-portable: ## Run "make test QUICK=all" in an imitation of macOS: no epoll, only 127.0.0.1 and no root (needs Linux)
 	@GO="$(GO)" sh tools/imitate-mac.sh $(MAKE) --no-print-directory test QUICK=all QUICK_CHECKS=25
 
-# NEW_GO is the go command of the version NEWEST_GO. If GO is older, it is unpacked outside of the
-# repository, where the linters do not meet its source.
-UNPACKED_GO := $(call go-env,GOCACHE)-go$(NEWEST_GO)
-NEW_GO ?= $(if $(filter go$(NEWEST_GO).%,$(GO_VERSION)),$(GO),$(UNPACKED_GO)/usr/lib/go-$(NEWEST_GO)/bin/go)
-NEW_GO := $(NEW_GO)
-
-new-go:
-	@command -v $(NEW_GO) >/dev/null || sh tools/unpack-go.sh $(NEWEST_GO) $(UNPACKED_GO)
-	@$(NEW_GO) version
-
-test-new-go: new-go ## Run "make test QUICK=all" with the newest tested Go, from Debian or from NEW_GO=/path/to/go
-	@$(MAKE) --no-print-directory test QUICK=all QUICK_CHECKS=25 GO=$(NEW_GO)
-
 LAST_RELEASE := $(firstword $(RELEASES))
 
-check-packages: GO := $(NEW_GO)
-check-packages: new-go packages guest-deps bin/guest/disk bin/gopush-$(LAST_RELEASE) ## Run the packages and images in a virtual machine; ONLY=REGEXP selects tests (needs root on Debian 12)
+check-packages: packages guest-deps bin/guest/disk bin/gopush-$(LAST_RELEASE) ## Run the packages and images in a virtual machine; ONLY=REGEXP selects tests (needs root on Debian 12)
 	$(WITH_GO) sh test/packages/guest/files.sh $(LAST_RELEASE) bin/guest/files
 	TESTENV=release $(GO) test -count=1 -v -vet=off -timeout 0 -run '$(value ONLY)' ./test/packages -guest "$(CURDIR)/bin/guest"
 

@@ -43,7 +43,7 @@ func TestMakeBuildsAStrippedBinary(t *testing.T) {
 func TestMakeWarnsOnceAboutUntestedGo(t *testing.T) {
 	t.Parallel()
 	for version, want := range map[string]int{
-		"go1.26.8": 0, "go1.27.3": 0, "go1.27rc1": 0, "go1.27.3 X:nodwarf5": 0,
+		"go1.27.3": 0, "go1.27rc1": 0, "go1.27.3 X:nodwarf5": 0,
 		"go1.28.0": 1, "go1.28rc1": 1, "go1.29-devel_0123abcd": 1,
 	} {
 		out := runRecipe(t, "$(MAKE) help >/dev/null", "GO_VERSION="+version)

@@ -13,7 +13,7 @@ import (
 
 // knownVersions lists the versions of Go on which the edits were tried. Before you add one, check
 // that two runs of a seed print the same trace.
-var knownVersions = []string{"go1.26", "go1.27"}
+var knownVersions = []string{"go1.27"}
 
 // additions has the code that the edits call.
 //
