@@ -197,7 +197,7 @@ func TestPushAll(t *testing.T) {
 	if err != nil || len(results) != 3 {
 		t.Fatalf("PushAll = %+v, %v, want three results", results, err)
 	}
-	if want := (client.Result{Key: "a/b", Receipt: client.Receipt{ID: "1-4", Stored: true, Subscribers: 1}}); results[0] != want {
+	if want := (client.Result{Key: "a/b", ID: "1-4", Stored: true, Subscribers: 1}); results[0] != want {
 		t.Errorf("first result is %+v, want %+v", results[0], want)
 	}
 	var codes []string

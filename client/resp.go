@@ -18,7 +18,7 @@ type respTransport struct {
 }
 
 func (s *subscription) openRESP(conn net.Conn, token string) (transport, error) {
-	t := &respTransport{bufferedConn: bufferedConn{Conn: conn}, limit: s.cfg.MaxMessageBytes}
+	t := &respTransport{Conn: conn, limit: s.cfg.MaxMessageBytes}
 	cmd := resp.AppendArray(nil, 6)
 	for _, arg := range []string{
 		"sub", s.cfg.Key, heartbeatSeconds(s.cfg.Heartbeat), token, protocolVersion, strconv.FormatInt(s.lastID, 10),

@@ -98,7 +98,7 @@ func (c *cluster) startIn(ctx context.Context, dir string, opts serverOptions) (
 // started that server. Otherwise clusterStore starts a Redis server.
 func clusterStore(ctx context.Context, opts serverOptions) (*process, error) {
 	if opts.store.IsShared() {
-		return &process{Target: Target{Public: opts.address}, stop: func() {}}, nil
+		return &process{Public: opts.address, stop: func() {}}, nil
 	}
 	return redisStreams().start(ctx, serverOptions{store: opts.store})
 }

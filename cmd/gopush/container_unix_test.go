@@ -90,7 +90,7 @@ func TestContainerfileCopiesAllSources(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, dir := range strings.Fields(string(dirs)) {
+	for dir := range strings.FieldsSeq(string(dirs)) {
 		relative, err := filepath.Rel(root, dir)
 		folder := relative
 		for folder != "." && !copied[folder] {

@@ -165,7 +165,7 @@ func TestTokenCommand(t *testing.T) {
 		t.Errorf("revoking it printed %q, want %q", got, want)
 	}
 	var out strings.Builder
-	cmd := tokenCmd{key: "a b", adminFlags: adminFlags{Admin: "https://push.example.com:6970"}}
+	cmd := tokenCmd{key: "a b", Admin: "https://push.example.com:6970"}
 	if err := cmd.printWithExamples(&out, client.Token{Text: "abc"}); err != nil {
 		t.Fatal(err)
 	}
@@ -182,10 +182,10 @@ func TestJWTIsPrintedWithExamples(t *testing.T) {
 		cmd  tokenCmd
 		want []string
 	}{
-		{tokenCmd{adminFlags: adminFlags{Admin: "127.0.0.1:6970"}}, []string{"a client without a user can connect for 1h", `new Centrifuge("ws://127.0.0.1:6969/connection/websocket", {token: "a.b.c"}).connect()`}},
-		{tokenCmd{Public: "wss://push.example.com", jwtFlags: jwtFlags{User: "42"}}, []string{`user "42" can connect`, `new Centrifuge("wss://push.example.com/connection/websocket", `}},
+		{tokenCmd{Admin: "127.0.0.1:6970"}, []string{"a client without a user can connect for 1h", `new Centrifuge("ws://127.0.0.1:6969/connection/websocket", {token: "a.b.c"}).connect()`}},
+		{tokenCmd{Public: "wss://push.example.com", User: "42"}, []string{`user "42" can connect`, `new Centrifuge("wss://push.example.com/connection/websocket", `}},
 		{
-			tokenCmd{key: "a b", Public: "wss://push.example.com", jwtFlags: jwtFlags{User: "42"}},
+			tokenCmd{key: "a b", Public: "wss://push.example.com", User: "42"},
 			[]string{"sub --addr wss://push.example.com --token a.b.c 'a b'\n", `newSubscription("a b", {token: "a.b.c"}).subscribe()`},
 		},
 	} {

@@ -47,7 +47,7 @@ func TestTopRedrawsATerminalAndRestoresIt(t *testing.T) {
 		}
 		page <- all.String()
 	}()
-	c := topCmd{queryFlags: queryFlags{adminFlags: adminFlags{Admin: node.URL}}}
+	c := topCmd{Admin: node.URL}
 	if err := c.Run(ctx, &kong.Kong{Stdout: terminal, Stderr: terminal}, nil); err != nil {
 		t.Error(err)
 	}

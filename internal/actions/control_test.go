@@ -112,7 +112,7 @@ func TestRecheckEndsWhatTheNewSettingsForbid(t *testing.T) {
 	perKey := w.join(wish{Key: "users:1", Token: ann}, wish{Key: "open:1"}, wish{Key: "k", Token: sign(`"channels":["k"]`)})
 	admin := w.gateway.Connect(gateway.Admin)
 	admin.Do(func(_ gateway.Session, do *gateway.Step) {
-		do.Join = []gateway.Join{{JoinRequest: wish{Key: "k", Encoding: gatewaytest.Payloads{}}}}
+		do.Join = []gateway.Join{{Key: "k", Encoding: gatewaytest.Payloads{}}}
 		do.Join[0].Admit(grant.ForBackend("k"))
 	})
 	w.hook(hooks.Connect, namesAnn)

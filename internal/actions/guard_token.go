@@ -22,7 +22,7 @@ type sentToken struct {
 // readToken parses a token without verifying it.
 func (g *Guard) readToken(text string) *sentToken {
 	claims, isJWT := g.peekClaims(text)
-	return &sentToken{Sent: auth.Sent{Text: text}, isJWT: isJWT, claims: claims}
+	return &sentToken{Text: text, isJWT: isJWT, claims: claims}
 }
 
 // isConnectionToken reports whether t looks like a JWT that names no key.

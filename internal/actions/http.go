@@ -164,7 +164,7 @@ func (h *HTTP) User(r *http.Request) (credential message.Credential, err error) 
 	isLeftToHook := q.Token == "" || ignoresTokens
 	switch {
 	case h.Guard.IsConnectionToken(q.Token):
-		credential, err = h.Guard.identify(ctx, &sentToken{Sent: auth.Sent{Text: q.Token}})
+		credential, err = h.Guard.identify(ctx, &sentToken{Text: q.Token})
 	case isLeftToHook && h.Guard.Hooks.Has(hooks.Connect):
 		q.From.Headers = h.Guard.Hooks.Forwarded(r)
 		var connection *auth.Connection

@@ -94,7 +94,7 @@ func (r *ConnectRequest) subscription(key string, options auth.Options) *Subscri
 }
 
 func (sv *Service) addServerJoin(s gateway.Session, sub *Subscription, origin uint16, request grant.Request, do *gateway.Step) {
-	j := gateway.Join{JoinRequest: gateway.JoinRequest{Key: sub.Key, Ref: origin}}
+	j := gateway.Join{Key: sub.Key, Ref: origin}
 	if sub.Roster.Member != nil {
 		request.User = sub.Roster.Member.User
 	}

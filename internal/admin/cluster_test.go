@@ -46,7 +46,7 @@ func TestCluster(t *testing.T) {
 	c := &fakeCluster{view: ClusterView{
 		Self: "n1", Relay: true, RingChanges: 3, Registry: ClusterRegistry{Kind: "zookeeper", Error: "not since 12:00:00: connection refused"},
 		Nodes: []ClusterNode{
-			{Name: "n1", Weight: 1, Share: 0.5, ClusterMember: ClusterMember{Self: true, Admin: []string{"10.0.0.1:6970"}}, ClusterCounts: &ClusterCounts{Connections: 4, Subscriptions: 3, Keys: 2}},
+			{Name: "n1", Weight: 1, Share: 0.5, Self: true, Admin: []string{"10.0.0.1:6970"}, ClusterCounts: &ClusterCounts{Connections: 4, Subscriptions: 3, Keys: 2}},
 			{Name: "n2", Weight: 2, Share: 0.25, Link: &ClusterLink{Up: true, Follows: 2, LagSeconds: 0.0012}, ClusterCounts: &ClusterCounts{Relays: 1}},
 			{Name: "n3", Weight: 1, Share: 0.25, Link: &ClusterLink{Error: "dial: refused"}},
 		},

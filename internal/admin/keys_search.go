@@ -98,8 +98,10 @@ const idleCursorPrefix = "idle:"
 // which were already listed by push rate.
 func (f *keySearch) findIdle(ctx context.Context, after string, busy map[string]bool) error {
 	for !f.isFull() {
-		named := keySearch{keyDirectory: f.keyDirectory, deadline: f.deadline}
-		named.keyListQuery = keyListQuery{Prefix: f.Prefix, Limit: f.Limit - len(f.found), After: after}
+		named := keySearch{
+			keyDirectory: f.keyDirectory, deadline: f.deadline,
+			keyListQuery: keyListQuery{Prefix: f.Prefix, Limit: f.Limit - len(f.found), After: after},
+		}
 		if err := named.findByName(ctx); err != nil {
 			return err
 		}

@@ -62,8 +62,8 @@ func TestFewRecordsNeedFewOpenConnections(t *testing.T) {
 
 func TestWatchersDoNotDisplaceOpenConnections(t *testing.T) {
 	t.Parallel()
-	watcher := gateway.Connection{Place: gateway.Place{Number: 2}}
-	subscriber := gateway.Connection{Place: gateway.Place{Number: 3}, Record: records.Record{Connection: 3}}
+	watcher := gateway.Connection{Number: 2}
+	subscriber := gateway.Connection{Number: 3, Record: records.Record{Connection: 3}}
 	find := func(_ context.Context, s gateway.Search) ([]gateway.Connection, error) {
 		if s.After == watcher.Place {
 			return []gateway.Connection{subscriber}, nil

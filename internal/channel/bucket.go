@@ -1,6 +1,9 @@
 package channel
 
-import "sync"
+import (
+	"maps"
+	"sync"
+)
 
 // A bucket holds a share of the node's channels under one lock. The hash of a key selects its
 // bucket.
@@ -144,8 +147,6 @@ func (b *bucket) unlink(hash uint64, c *Channel) {
 
 func (b *bucket) shrink() {
 	channels := make(map[uint64]*Channel, len(b.channels))
-	for hash, c := range b.channels {
-		channels[hash] = c
-	}
+	maps.Copy(channels, b.channels)
 	b.channels, b.peak = channels, len(channels)
 }

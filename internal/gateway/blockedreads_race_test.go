@@ -121,7 +121,7 @@ func (m *pushRace) fill() {
 
 // putUnseen writes a message directly to the store, so that the node does not know of it.
 func (m *pushRace) putUnseen(key string, messageID int64) {
-	old := store.Entry{Message: message.Message{Key: key, ID: messageID, Expires: time.Now().Add(time.Hour), Payload: []byte("old")}}
+	old := store.Entry{Key: key, ID: messageID, Expires: time.Now().Add(time.Hour), Payload: []byte("old")}
 	if err := m.store.Append(m.t.Context(), []store.Entry{old})[0]; err != nil {
 		m.t.Fatal(err)
 	}

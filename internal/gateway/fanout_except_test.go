@@ -26,7 +26,7 @@ func TestMessageLeavesOutOneClient(t *testing.T) {
 	}
 	f.hub.Publish(t.Context(), pushes)
 	f.turn()
-	f.joinNow(late, Join{JoinRequest: JoinRequest{Resume: true}})
+	f.joinNow(late, Join{Resume: true})
 	f.turn()
 	f.runJobs()
 	envelope := regexp.MustCompile(`M k \d+ |\n`)

@@ -85,7 +85,7 @@ func (f *roomLoop) wantMembers(which Tracking, want ...string) {
 
 func TestListenersGetSeveralNoticesInOneWrite(t *testing.T) {
 	testRoom(t, func(_ *testing.T, f *roomLoop) {
-		ann, bob, eve := f.enter("ann", Join{JoinRequest: JoinRequest{Notices: true}}), f.enter("bob", Join{}), f.enter("eve", Join{JoinRequest: JoinRequest{Notices: true}})
+		ann, bob, eve := f.enter("ann", Join{Notices: true}), f.enter("bob", Join{}), f.enter("eve", Join{Notices: true})
 		f.turn()
 		f.want(ann, "+ann+bob+eve\n")
 		f.want(bob, "")
@@ -101,9 +101,9 @@ func TestListenersGetSeveralNoticesInOneWrite(t *testing.T) {
 
 func TestClientThatSubscribesAgainDoesNotGetItsOwnLeave(t *testing.T) {
 	testRoom(t, func(_ *testing.T, f *roomLoop) {
-		ann, bob := f.enter("ann", Join{JoinRequest: JoinRequest{Notices: true}}), f.enter("bob", Join{JoinRequest: JoinRequest{Notices: true}})
+		ann, bob := f.enter("ann", Join{Notices: true}), f.enter("bob", Join{Notices: true})
 		Session{f.loop, bob}.Unsubscribe("k", Live)
-		f.subs.Subscribe(f.loop, bob, []Join{admitted(Join{JoinRequest: JoinRequest{Key: "k", Encoding: noticing{}, Notices: true}})})
+		f.subs.Subscribe(f.loop, bob, []Join{admitted(Join{Key: "k", Encoding: noticing{}, Notices: true})})
 		f.turn()
 		f.want(ann, "+ann+bob-bob+bob\n")
 		f.want(bob, "+bob\n")
@@ -112,9 +112,9 @@ func TestClientThatSubscribesAgainDoesNotGetItsOwnLeave(t *testing.T) {
 
 func TestSubscribersCanBeLeftOutOfPresenceOrNotices(t *testing.T) {
 	testRoom(t, func(_ *testing.T, f *roomLoop) {
-		admin := f.enter("admin", Join{JoinRequest: JoinRequest{Watch: true, Notices: true}})
-		f.enter("unlisted", Join{JoinRequest: JoinRequest{Unlisted: true}})
-		f.enter("unannounced", Join{JoinRequest: JoinRequest{Unannounced: true}})
+		admin := f.enter("admin", Join{Watch: true, Notices: true})
+		f.enter("unlisted", Join{Unlisted: true})
+		f.enter("unannounced", Join{Unannounced: true})
 		f.turn()
 		f.want(admin, "+unlisted\n")
 		f.wantMembers(TrackMembers, "unannounced")
@@ -127,7 +127,7 @@ func TestNoticesForSlowClientAreDroppedAndItsMessagesAreNot(t *testing.T) {
 		limits := testLimits()
 		limits.MaxPendingMessages, limits.MaxPendingBytes = 2, 200
 		f.g.SetLimits(limits)
-		ann := f.enter("ann", Join{JoinRequest: JoinRequest{Notices: true}})
+		ann := f.enter("ann", Join{Notices: true})
 		f.engine.full[ann.fd] = true
 		for range 100 {
 			f.turn()
@@ -152,7 +152,7 @@ func TestJoinsAboveTheRateAreDroppedAndLeavesOfAFailedNodeAreNot(t *testing.T) {
 		writes := 0
 		f.engine.onWrite = func(int32, []byte) { writes++ }
 		for i := range members {
-			f.enter("u", Join{JoinRequest: JoinRequest{Notices: true}})
+			f.enter("u", Join{Notices: true})
 			if i%100 == 99 {
 				f.turn()
 			}
@@ -185,10 +185,10 @@ func TestRefreshAppliesTrackingToExistingSubscriptions(t *testing.T) {
 			}
 		}
 		track(0)
-		f.enter("admin", Join{JoinRequest: JoinRequest{Watch: true}})
+		f.enter("admin", Join{Watch: true})
 		track(TrackOccupancy)
 		track(0)
-		ann := f.enter("ann", Join{JoinRequest: JoinRequest{Notices: true}})
+		ann := f.enter("ann", Join{Notices: true})
 		f.wantMembers(TrackMembers)
 
 		track(TrackMembers|TrackNotices|TrackOccupancy, "listening true", "occupied true")

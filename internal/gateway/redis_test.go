@@ -316,9 +316,9 @@ func TestBlockingReads(t *testing.T) {
 		last := map[string]string{"a": "0", "b": "0"}
 		for seen := 0; seen < 50; {
 			got := c.do("XREAD", "COUNT", "2", "BLOCK", "0", "STREAMS", "a", "b", last["a"], last["b"])
-			for _, stream := range strings.Split(strings.Trim(got, "[]"), "]]] [") {
+			for stream := range strings.SplitSeq(strings.Trim(got, "[]"), "]]] [") {
 				key, entries, _ := strings.Cut(stream, " ")
-				for _, entry := range strings.Split(strings.Trim(entries, "[]"), "]] [") {
+				for entry := range strings.SplitSeq(strings.Trim(entries, "[]"), "]] [") {
 					var n int
 					var id string
 					if _, err := fmt.Sscanf(entry, "%s [msg %d", &id, &n); err != nil {

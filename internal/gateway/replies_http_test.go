@@ -37,7 +37,7 @@ func requestPages(t *testing.T, g *Gateway, from string, count int) (clients []n
 	for range count {
 		client, server := net.Pipe()
 		t.Cleanup(func() { client.Close() })
-		c := &httpConn{prefixedConn: prefixedConn{Conn: pipeFrom{server, addr}}, g: g, socket: server}
+		c := &httpConn{Conn: pipeFrom{server, addr}, g: g, socket: server}
 		go func() {
 			if _, release, err := g.ReserveRead(t.Context(), fair.AddressOf(addr), "k", len(page)); err == nil {
 				release()

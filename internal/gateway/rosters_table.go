@@ -80,7 +80,7 @@ func (t *Rosters) Local(name RosterName, user string) RosterEntry {
 			return member.localEntry(name, user)
 		}
 	}
-	return RosterEntry{Member: Member{User: user}}
+	return RosterEntry{User: user}
 }
 
 // AllLocal returns all of this node's entries of the named roster whose Count is not 0.
@@ -148,7 +148,7 @@ func (t *Rosters) setShare(name RosterName, r *roster, node string, entries []Ro
 		delete(absent, e.User)
 	}
 	for user := range absent {
-		set(RosterEntry{Member: Member{User: user}})
+		set(RosterEntry{User: user})
 	}
 	if share == nil {
 		r.remote = without(r.remote, node)

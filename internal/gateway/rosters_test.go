@@ -88,7 +88,7 @@ func TestMembersFollowFromTheListAndItsChanges(t *testing.T) {
 			"join or leave": func(rt *rapid.T) {
 				if c := client.Draw(rt, "client"); local[c] == "" {
 					local[c] = user.Draw(rt, "user")
-					f.joinNow(c, Join{JoinRequest: JoinRequest{Roster: RosterRequest{Member: &Member{User: local[c]}}}})
+					f.joinNow(c, Join{Roster: RosterRequest{Member: &Member{User: local[c]}}})
 				} else {
 					Session{f.loop, c}.Unsubscribe("k", Live)
 					delete(local, c)
@@ -163,7 +163,7 @@ func TestFullRosterAdmitsOnlyItsUsers(t *testing.T) {
 	f := newRedisLoop(t)
 	for _, step := range [][2]string{{"a", "list a\n"}, {"b", "refused: the key has too many members\n"}, {"a", "list a\n"}} {
 		c := f.dialWith(rosterProtocol{})
-		f.joinNow(c, Join{JoinRequest: JoinRequest{Roster: RosterRequest{Member: &Member{User: step[0]}, MaxMembers: 1}}})
+		f.joinNow(c, Join{Roster: RosterRequest{Member: &Member{User: step[0]}, MaxMembers: 1}})
 		f.turn()
 		f.want(c, step[1])
 	}
@@ -173,7 +173,7 @@ func TestRestlessMemberCannotFillTheFeed(t *testing.T) {
 	t.Parallel()
 	f, name := newRedisLoop(t), RosterName{MemberRoster, "k"}
 	c := f.dialWith(rosterProtocol{})
-	f.joinNow(c, Join{JoinRequest: JoinRequest{Roster: RosterRequest{Member: &Member{User: "a"}}}})
+	f.joinNow(c, Join{Roster: RosterRequest{Member: &Member{User: "a"}}})
 	for i := range 10 * maxPendingChanges {
 		f.g.rosters.SetRemote("other", name, []RosterEntry{{Member{User: "b"}, 1 - i%2}}, false)
 	}
@@ -188,7 +188,7 @@ func TestLargeCountIsNotSentForEachChange(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	c := f.dialWith(rosterProtocol{})
-	f.joinNow(c, Join{JoinRequest: JoinRequest{Roster: RosterRequest{IsCounted: true}}})
+	f.joinNow(c, Join{Roster: RosterRequest{IsCounted: true}})
 	for _, remote := range []int{0, 5, 200, 201} {
 		f.g.rosters.SetRemote("other", RosterName{CountRoster, "k"}, []RosterEntry{{Count: remote}}, false)
 		f.turn()

@@ -29,7 +29,7 @@ func TestChangesKeepACopyOfTheMembersExact(t *testing.T) {
 			i, name := rng.IntN(len(conns)), fmt.Sprint(step)
 			switch s := (Session{f.loop, conns[i]}); rng.IntN(8) {
 			case 0:
-				conns = append(conns, f.enter(name, Join{JoinRequest: JoinRequest{Unlisted: step%3 == 0}}))
+				conns = append(conns, f.enter(name, Join{Unlisted: step%3 == 0}))
 			case 1:
 				f.disconnect(conns[i], Kicked, 0)
 				f.turn()
@@ -37,7 +37,7 @@ func TestChangesKeepACopyOfTheMembersExact(t *testing.T) {
 			case 2:
 				s.Unsubscribe("k", Live)
 			case 3:
-				f.subs.Subscribe(f.loop, conns[i], []Join{admitted(Join{JoinRequest: JoinRequest{Key: "k", Encoding: noticing{}}})})
+				f.subs.Subscribe(f.loop, conns[i], []Join{admitted(Join{Key: "k", Encoding: noticing{}})})
 			case 4:
 				s.SetIdentity(message.Identity{User: name, Info: name})
 			case 5:

@@ -152,9 +152,9 @@ func TestEveryEndOfSubscriptionIsAnnouncedOnce(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, first=%v", name, isFirst), func(t *testing.T) {
 				f := newObservedClient(t)
 				if !isFirst {
-					f.join(Join{JoinRequest: JoinRequest{Key: "unobserved"}})
+					f.join(Join{Key: "unobserved"})
 				}
-				f.join(Join{JoinRequest: JoinRequest{Key: "k", Info: "ann"}})
+				f.join(Join{Key: "k", Info: "ann"})
 				f.wantEvents("joined k as ann")
 				f.run(func() { end(f, f.loop, f.session.c) })
 				f.wantEvents("left k")
@@ -172,7 +172,7 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 	t.Parallel()
 	f := newObservedClient(t)
 	for _, way := range []Way{Live, Live, Shard} {
-		f.join(Join{JoinRequest: JoinRequest{Key: "k", Way: way, Info: "ann"}})
+		f.join(Join{Key: "k", Way: way, Info: "ann"})
 	}
 	f.wantEvents("joined k as ann")
 	f.run(func() { f.session.Unsubscribe("k", Live) })
@@ -183,7 +183,7 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 	f.run(func() { f.blockedReads.follow(f.loop, f.session.c, &blockedRead{Wait: &Wait{Keys: []string{"k"}}}) })
 	f.run(func() { f.session.Unsubscribe("k", Shard) })
 	f.wantEvents("left k")
-	f.join(Join{JoinRequest: JoinRequest{Key: "k", Info: "bob"}})
+	f.join(Join{Key: "k", Info: "bob"})
 	f.run(f.closeAll)
 	f.wantEvents("joined k as bob", "left k")
 }
@@ -191,9 +191,9 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 func TestObserverIgnoresPatternsWatchersAndRefusedSubscriptions(t *testing.T) {
 	t.Parallel()
 	f := newObservedClient(t)
-	f.join(Join{JoinRequest: JoinRequest{Key: "k*", Way: Pattern, Info: "ann"}})
-	f.join(admitted(Join{JoinRequest: JoinRequest{Key: "watched", Watch: true, Notices: true}}))
-	f.join(Join{JoinRequest: JoinRequest{Key: "k", Token: "wrong", Info: "ann"}, JoinAccess: JoinAccess{Secret: true}})
+	f.join(Join{Key: "k*", Way: Pattern, Info: "ann"})
+	f.join(admitted(Join{Key: "watched", Watch: true, Notices: true}))
+	f.join(Join{Key: "k", Token: "wrong", Info: "ann", Secret: true})
 	f.run(f.closeAll)
 	f.wantEvents()
 }

@@ -63,7 +63,7 @@ func runStreams(t *testing.T, seed uint64) {
 			if s.id != s.c.id {
 				buf = new(bytes.Buffer)
 			}
-			for _, line := range strings.Split(buf.String(), "\n") {
+			for line := range strings.SplitSeq(buf.String(), "\n") {
 				if words := strings.SplitN(line, " ", 4); len(words) == 4 && words[0] == "M" {
 					key := words[1]
 					messageID, err := strconv.ParseInt(words[2], 10, 64)
@@ -105,7 +105,7 @@ func runStreams(t *testing.T, seed uint64) {
 					after = p[r.IntN(len(p))]
 				}
 				s.keys, s.seen[key] = append(s.keys, key), after
-				joins = append(joins, Join{JoinRequest: JoinRequest{Key: key, After: after}})
+				joins = append(joins, Join{Key: key, After: after})
 			}
 			all = append(all, s)
 			logf("stream fd %d %v pos %v", c.fd, joins, s.pos)

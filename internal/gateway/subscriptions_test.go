@@ -67,7 +67,7 @@ func TestEndedSubscriptionKeepsPosition(t *testing.T) {
 	c := f.dial()
 	now := f.hub.Position()
 	f.mu.Lock()
-	f.subscribeAll(c, positioned{}, Join{JoinRequest: JoinRequest{Key: "a", After: now}}, Join{JoinRequest: JoinRequest{Key: "b", After: now}}, Join{JoinRequest: JoinRequest{Key: "c", After: now}})
+	f.subscribeAll(c, positioned{}, Join{Key: "a", After: now}, Join{Key: "b", After: now}, Join{Key: "c", After: now})
 	f.mu.Unlock()
 	f.runJobs()
 	f.turn()

@@ -38,7 +38,7 @@ func (ln *Listener) handshakeTLS(ctx context.Context, plain net.Conn, o origin, 
 		}))
 	}
 
-	socket := &tlsSocket{prefixedConn: prefixedConn{Conn: plain}}
+	socket := &tlsSocket{Conn: plain}
 	nc := tls.Server(socket, ln.tls)
 	stop := context.AfterFunc(ctx, func() { plain.Close() })
 	why := ln.handshakeInTurn(ctx, nc, o.client, o.remote(plain).String())

@@ -126,7 +126,7 @@ func TestViewsDeliverWhatSubscribersAskFor(t *testing.T) {
 		var pushed []coloredMessage
 		join := func(t *rapid.T) {
 			v := viewClient{color: rapid.SampledFrom([]string{"", "", "red", "blue"}).Draw(t, "color"), first: len(pushed)}
-			j := Join{JoinRequest: JoinRequest{Encoding: plain{}, Filter: colorFilter(v.color)}}
+			j := Join{Encoding: plain{}, Filter: colorFilter(v.color)}
 			if rapid.Bool().Draw(t, "deltas") {
 				j.Encoding = deltas
 			}
@@ -198,7 +198,7 @@ func TestPatchIsEncodedOnceForAllSubscribers(t *testing.T) {
 	var all []*conn
 	for i := range 10 {
 		for range 100 {
-			all = append(all, f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: deltas}}))
+			all = append(all, f.subscribeWith(Join{Encoding: deltas}))
 		}
 		f.pushColored(fmt.Sprint(i), "red", 0)
 		f.turn()
@@ -218,7 +218,7 @@ func TestPatchesContinueAfterRecovery(t *testing.T) {
 	for _, inAnswer := range []bool{false, true} {
 		f := newRedisLoop(t)
 		f.pushColored("missed", "red", time.Hour)
-		c := f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: patching{count: new(int)}, Resume: true, Check: inAnswer}})
+		c := f.subscribeWith(Join{Encoding: patching{count: new(int)}, Resume: true, Check: inAnswer})
 		f.runJobs()
 		f.pushColored("live", "red", time.Hour)
 		f.turn()
@@ -234,7 +234,7 @@ func TestFilterIsEvaluatedOnceForAllSubscribers(t *testing.T) {
 	f := newRedisLoop(t)
 	var all []*conn
 	for i := range 5000 {
-		all = append(all, f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: plain{}, Filter: colorFilter(fmt.Sprint(i % 100))}}))
+		all = append(all, f.subscribeWith(Join{Encoding: plain{}, Filter: colorFilter(fmt.Sprint(i % 100))}))
 	}
 	f.pushColored("m", "7", 0)
 	f.drainQueue()
@@ -256,9 +256,9 @@ func TestLargeFiltersDoNotDelayOtherSubscribers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: plain{}, Filter: filter}})
+		f.subscribeWith(Join{Encoding: plain{}, Filter: filter})
 	}
-	other := f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: plain{}}})
+	other := f.subscribeWith(Join{Encoding: plain{}})
 	f.pushColored("m", "red", 0)
 	f.drainQueue()
 	if more := f.fanout.Run(f.loop, turnBudget); !more || f.got[other.fd].Len() == 0 {
@@ -271,7 +271,7 @@ func TestOneMemberPaysForTheBaseOfPatches(t *testing.T) {
 	f := newRedisLoop(t)
 	const size = 100_000
 	deltas := patching{count: new(int)}
-	all := []*conn{f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: deltas}}), f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: deltas}})}
+	all := []*conn{f.subscribeWith(Join{Encoding: deltas}), f.subscribeWith(Join{Encoding: deltas})}
 	f.pushColored(strings.Repeat("x", size), "red", 0)
 	f.turn()
 	for i, c := range all {
@@ -294,7 +294,7 @@ func TestCacheRecoveryFindsNewestMatch(t *testing.T) {
 	}
 	for color, want := range map[string][]string{"red": {"1"}, "blue": {fmt.Sprint(searchMessages + 11)}, "green": nil} {
 		for _, inAnswer := range []bool{false, true} {
-			c := f.subscribeWith(Join{JoinRequest: JoinRequest{Encoding: plain{}, Filter: colorFilter(color), Resume: true, Check: inAnswer}})
+			c := f.subscribeWith(Join{Encoding: plain{}, Filter: colorFilter(color), Resume: true, Check: inAnswer})
 			f.runJobs()
 			f.turn()
 			var got []string

@@ -24,7 +24,7 @@ type pair struct {
 	sent    string // the method, the topic and the query of the last request
 }
 
-func newPair(texts ...string) *pair { return &pair{Single: peers.Single{Name: "n1"}, texts: texts} }
+func newPair(texts ...string) *pair { return &pair{Name: "n1", texts: texts} }
 
 func (p *pair) Leader(string) string             { return p.leader }
 func (p *pair) Handle(_ string, h peers.Handler) { p.handler = h }

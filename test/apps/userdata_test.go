@@ -97,7 +97,7 @@ func TestExportHasTheDataOfOneUserAndNoSecrets(t *testing.T) {
 // An erasure deletes these pushes, although it keeps the messages of their key.
 func TestExportHasTheSchedulesOfAKeyThatIsOnlyReserved(t *testing.T) {
 	t.Parallel()
-	a := &personalApp{phoneNode: phoneNode{Node: testkit.StartNode(t, "--namespace", `[{"prefix":"orders:","subscribe":"users"}]`)}}
+	a := &personalApp{Node: testkit.StartNode(t, "--namespace", `[{"prefix":"orders:","subscribe":"users"}]`)}
 	for _, key := range []string{"orders:%23ada", "orders:%23ada,ben"} {
 		a.admin("POST", "/v1/push/"+key+"?delay=3600&schedule=reminder", "1", "")
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -152,9 +153,7 @@ func (b liveBackend) withTokens(html string) string {
 		keys := strings.Split(cmp.Or(pattern.FindStringSubmatch(text)[1], liveKey), ",")
 		now := time.Now().Unix()
 		claims := jwt.MapClaims{"sub": "42", "channels": keys, "iat": now, "exp": now + 3600}
-		for name, value := range b.claims {
-			claims[name] = value
-		}
+		maps.Copy(claims, b.claims)
 		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(cmp.Or(b.secret, sdkSecret)))
 		return token
 	})

@@ -42,7 +42,7 @@ func startNextApp(t *testing.T) *nextApp {
 	if err := os.MkdirAll(filepath.Join(dir, "app/token"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range strings.Fields("app/backend.ts app/token/route.ts app/actions.ts app/live.tsx app/layout.tsx app/page.tsx") {
+	for name := range strings.FieldsSeq("app/backend.ts app/token/route.ts app/actions.ts app/live.tsx app/layout.tsx app/page.tsx") {
 		code := testkit.DocsBlock(t, nextPage, filepath.Ext(name)[1:]+" "+name)
 		testkit.WriteFile(t, filepath.Join(dir, name), []byte(adapt.Replace(code)))
 	}

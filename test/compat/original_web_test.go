@@ -163,7 +163,7 @@ func (w *originalWeb) applyChanges() {
 		case c.gone:
 			delete(nodes, c.name)
 		case c.node == nil:
-			nodes[c.name] = &originalNode{cometEntry: cometEntry{Weight: 1}}
+			nodes[c.name] = &originalNode{Weight: 1}
 			go w.watchNode(c.name)
 		default:
 			nodes[c.name] = c.node

@@ -48,7 +48,7 @@ func (s *nameServer) serve(conn net.PacketConn) {
 
 func (s *nameServer) answer(id uint16, q dnsmessage.Question) *dnsmessage.Message {
 	reply := &dnsmessage.Message{
-		Header:    dnsmessage.Header{ID: id, Response: true, Authoritative: true, RecursionAvailable: true},
+		ID: id, Response: true, Authoritative: true, RecursionAvailable: true,
 		Questions: []dnsmessage.Question{q},
 	}
 	if q.Type != dnsmessage.TypeA {

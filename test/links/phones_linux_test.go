@@ -83,7 +83,7 @@ func startCell(t *testing.T, kind string, hasTLS bool) cell {
 		}
 	}
 
-	s := &site{subject: subject{hasTLS: hasTLS}, t: t, link: link}
+	s := &site{hasTLS: hasTLS, t: t, link: link}
 	public := s.addr()
 	if hasTLS {
 		certFile, keyFile, _ := testkit.SelfSigned(t, t.TempDir(), net.ParseIP(link.Server.IP))

@@ -53,7 +53,7 @@ func TestProxySamplesCarryTCPOrSayThatTheyDoNot(t *testing.T) {
 	t.Parallel()
 	httpProxy := regexp.MustCompile(`proxy_pass|reverse_proxy|mode http|Ingress`)
 	for name, page := range readPages(t) {
-		for _, section := range strings.Split(page, "\n##") {
+		for section := range strings.SplitSeq(page, "\n##") {
 			isForClients := httpProxy.MatchString(section) && strings.Contains(section, "6969")
 			if isForClients && !strings.Contains(section, "TCP devices") {
 				t.Errorf("%s: the section %.30q does not say that its proxy carries no TCP devices", name, section)

@@ -71,7 +71,7 @@ func newInfo(c *centrifuge.ClientInfo) *info {
 }
 
 func newPublication(p centrifuge.Publication) event {
-	return event{Data: string(p.Data), position: position{Offset: p.Offset}, Info: newInfo(p.Info), Tags: p.Tags}
+	return event{Data: string(p.Data), Offset: p.Offset, Info: newInfo(p.Info), Tags: p.Tags}
 }
 
 // driver controls a Centrifuge client and prints its events.

@@ -33,7 +33,7 @@ func connect(t *testing.T, tokens *auth.Tokens, c *fakeClock, token string) *con
 func (c *connection) runUntilClosed(pause time.Duration, times int) time.Duration {
 	c.t.Helper()
 	start, next := c.clock.Now(), c.clock.Now().Add(pause)
-	for checks := 0; checks < 1000; checks++ {
+	for range 1000 {
 		at := c.clock.Now().Add(c.credential.RecheckIn)
 		for times > 0 && next.Before(at) {
 			c.used, next = next, next.Add(pause)

@@ -59,7 +59,7 @@ func bearerOf(token string) *message.Bearer {
 	if timeErr != nil || userErr != nil || message.CheckUser(string(user)) != nil {
 		return nil
 	}
-	return &message.Bearer{Identity: message.Identity{User: string(user), IssuedAt: issuedAt}}
+	return &message.Bearer{User: string(user), IssuedAt: issuedAt}
 }
 
 // admitRegistered checks a registered token, and adds the user that it names to the result.

@@ -67,7 +67,7 @@ func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (fo
 }
 
 func (r *result) connected() (Connected, error) {
-	c := Connected{Connection: auth.Connection{User: string(r.User), Expires: r.expires()}}
+	c := Connected{User: string(r.User), Expires: r.expires()}
 	var errs [5]error
 	if c.User != "" {
 		errs[0] = message.CheckUser(c.User)

@@ -137,10 +137,11 @@ func (w *model) connect(c *modelClient) {
 			c.token++
 		}
 	}
-	l := &modelConnection{client: c, Record: records.Record{
-		Node: fmt.Sprint("n", w.IntN(3)), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, c.host}), uint16(1024+w.IntN(9999))),
+	l := &modelConnection{
+		client: c,
+		Node:   fmt.Sprint("n", w.IntN(3)), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, c.host}), uint16(1024+w.IntN(9999))),
 		Protocol: "tcp", Began: w.now, After: after, Token: c.token, Open: true,
-	}}
+	}
 	if after == records.AfterNothing && len(w.pushed) > 0 {
 		l.From = w.pushed[len(w.pushed)-1]
 	}

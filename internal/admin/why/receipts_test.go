@@ -13,7 +13,7 @@ import (
 
 // position returns a position that reached id five seconds after the push of that message.
 func position(user, device string, id int64) why.Position {
-	return why.Position{Holder: message.Holder{User: user, Device: device}, ID: id, Time: message.IDTime(id).Add(5 * time.Second)}
+	return why.Position{User: user, Device: device, ID: id, Time: message.IDTime(id).Add(5 * time.Second)}
 }
 
 func onDevice(r records.Record, device string) records.Record {
@@ -49,7 +49,7 @@ func TestExplainWithPositions(t *testing.T) {
 	anonymous.User, anonymous.Token, anonymous.Unacknowledged = "", 7, 1000
 	unnamed := onDevice(anonymous, "")
 	unnamed.Unacknowledged = 0
-	tokenPosition := why.Position{Holder: message.Holder{Token: 7<<32 | 1, Device: "phone"}, ID: m1, Time: noon}
+	tokenPosition := why.Position{Token: 7<<32 | 1, Device: "phone", ID: m1, Time: noon}
 	pump := tab("bob", -time.Minute, m2)
 	pump.Protocol = "tcp"
 	returned := tab("bob", minute, m2)
@@ -88,7 +88,7 @@ func TestExplainWithPositions(t *testing.T) {
 		"killed node, no ack":  {tabs{killed}, saved{position("bob", "phone", m0)}, nil, why.Unconfirmed, []string{"bob/phone=unknown"}},
 		"no records, reached":  {nil, saved{position("bob", "phone", m2)}, noRecords, why.Delivered, []string{`Acknowledged by user "bob"`}},
 		"no records, behind":   {nil, saved{position("bob", "phone", m0)}, noRecords, why.Waiting, []string{`Not acknowledged by user "bob". A device gets`, "all=; bob/=waiting"}},
-		"no records, new":      {nil, saved{{Holder: message.Holder{User: "bob", Device: "phone"}}}, noRecords, why.Waiting, nil},
+		"no records, new":      {nil, saved{{User: "bob", Device: "phone"}}, noRecords, why.Waiting, nil},
 		"expired, exact":       {nil, saved{position("bob", "phone", m1)}, expired, why.Delivered, nil},
 		"expired, passed":      {nil, saved{position("bob", "phone", m2)}, expired, why.Unknown, []string{"bob/phone=unknown"}},
 		"expired, behind":      {nil, saved{position("bob", "phone", m0)}, expired, why.Gone, []string{"bob/phone=missed"}},

@@ -172,10 +172,11 @@ func (w *fleet) connect(d *device) {
 	if w.IntN(4) == 0 {
 		d.host++
 	}
-	l := &link{device: d, Record: records.Record{
-		Node: fmt.Sprint("n", w.IntN(3)), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, d.index, d.host}), 1),
+	l := &link{
+		device: d,
+		Node:   fmt.Sprint("n", w.IntN(3)), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, d.index, d.host}), 1),
 		Protocol: d.kind.protocol(), Proxied: d.proxied, User: d.user, Token: d.token, Began: w.now, After: d.last, Open: true,
-	}}
+	}
 	d.link, w.links = l, append(w.links, l)
 
 	switch d.kind {

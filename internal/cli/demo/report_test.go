@@ -14,8 +14,8 @@ func TestReportPrintsTable(t *testing.T) {
 	t.Parallel()
 	r := demo.Report{
 		Text: "/some/text", Lines: 3000, Rooms: 10, Devices: 1000,
-		Counts: demo.Counts{Delivered: 2999998, Lost: 2, Duplicated: 1, OutOfOrder: 12, Altered: 3},
-		Gaps:   1, Reconnects: 1234, Down: 123456 * time.Microsecond, Took: 31234 * time.Millisecond,
+		Delivered: 2999998, Lost: 2, Duplicated: 1, OutOfOrder: 12, Altered: 3,
+		Gaps: 1, Reconnects: 1234, Down: 123456 * time.Microsecond, Took: 31234 * time.Millisecond,
 		Live:     demo.Latency{Count: 2500000, P50: 1200 * time.Microsecond, P90: 2 * time.Millisecond, P99: 30 * time.Millisecond, P999: 400 * time.Millisecond, Max: 5 * time.Second},
 		CaughtUp: demo.Latency{Count: 499998},
 	}

@@ -118,7 +118,7 @@ func countsOf(received []int) (c demo.Counts) {
 
 func TestReportFailsOnEveryKindOfViolation(t *testing.T) {
 	t.Parallel()
-	good := demo.Report{Counts: demo.Counts{Delivered: 5}, Gaps: 1, Reconnects: 2}
+	good := demo.Report{Delivered: 5, Gaps: 1, Reconnects: 2}
 	if err := good.Err(); err != nil {
 		t.Errorf("Err() = %v with nothing wrong, want nil", err)
 	}

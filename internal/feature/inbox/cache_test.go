@@ -127,11 +127,11 @@ func TestExpiredMessageHidesNoDeletionFromTheCache(t *testing.T) {
 			m := &model{t: t, store: openModelStore(t, kind), key: "k"}
 			service := newService(m.store.forNode(), m.store.now, nil, positions.Limits{})
 			for range minCachedEntries {
-				m.append(&modelItem{Message: message.Message{Expires: message.Never}})
+				m.append(&modelItem{Expires: message.Never})
 			}
 			m.expectUnread(service, minCachedEntries)
 			m.must(m.store.Delete(t.Context(), "k", m.last))
-			m.append(&modelItem{Message: message.Message{Expires: m.store.now().Add(time.Second)}})
+			m.append(&modelItem{Expires: m.store.now().Add(time.Second)})
 			m.store.clock.Add(int64(time.Second))
 			m.expectUnread(service, minCachedEntries-1)
 		})

@@ -351,7 +351,7 @@ func (m *model) remove() {
 
 func (m *model) check(user int) {
 	u, view := m.users[user], pick(m, "inbox", "unread", "archived", "all")
-	want := State{statusJSON: statusJSON{Acknowledged: message.FormatID(u.marker)}, bellJSON: bellJSON{Seen: message.FormatID(u.seen)}}
+	want := State{Acknowledged: message.FormatID(u.marker), Seen: message.FormatID(u.seen)}
 	if u.mutedUntil.After(m.store.now()) {
 		want.MutedUntil = u.mutedUntil
 	}

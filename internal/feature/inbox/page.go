@@ -28,7 +28,7 @@ type bellJSON struct {
 }
 
 func (r *Receipt) inboxState(now time.Time) State {
-	state := State{statusJSON: r.status(), bellJSON: bellJSON{Seen: message.FormatID(r.Marks.Seen()), Unseen: r.Unseen}}
+	state := State{statusJSON: r.status(), Seen: message.FormatID(r.Marks.Seen()), Unseen: r.Unseen}
 	if end := message.IDTime(r.Marks.MuteEnd()); end.After(now) {
 		state.MutedUntil = end.UTC()
 	}

@@ -133,7 +133,7 @@ func (l *senderList) review(silent []string) (hasLoss bool) {
 
 	for _, node := range silent {
 		if !slices.ContainsFunc(remaining, func(s *sender) bool { return s.Node == node }) {
-			remaining = append(remaining, &sender{report: report{Node: node}})
+			remaining = append(remaining, &sender{Node: node})
 		}
 	}
 	l.all = remaining

@@ -77,7 +77,7 @@ func runWithFreezeFixture(t *testing.T, test func(f *freezeFixture)) {
 				},
 			})
 		}
-		f := &freezeFixture{pausingStore: pausingStore{Store: shared}, t: t, other: newNode(shared)}
+		f := &freezeFixture{Store: shared, t: t, other: newNode(shared)}
 		f.frozen = newNode(&f.pausingStore)
 		go f.frozen.flusher.run(t.Context())
 		for _, user := range []string{"removed", "stays"} {

@@ -89,7 +89,7 @@ func (n *node) AllLocal(name gateway.RosterName) (all []gateway.RosterEntry) {
 	n.locked(func() {
 		for member, isPresent := range n.local {
 			if isPresent && member[0] == name.Name {
-				all = append(all, gateway.RosterEntry{Member: gateway.Member{User: member[1]}, Count: 1})
+				all = append(all, gateway.RosterEntry{User: member[1], Count: 1})
 			}
 		}
 	})

@@ -113,10 +113,11 @@ func decodeJob(it *store.Item) (*job, error) {
 		return nil, errFormat
 	}
 	meta, err := message.DecodeMeta(rest[:h.MetaBytes])
-	return &job{id: h.ID, Push: message.Push{
+	return &job{
+		id:  h.ID,
 		Key: parts[1], Payload: rest[h.MetaBytes:], Text: h.IsText, Meta: meta, Expire: h.Expire, WakeAfter: h.WakeAfter,
 		Priority: h.ID.statedPriority(), Schedule: &message.Schedule{Name: parts[2], At: time.UnixMilli(h.At)},
-	}}, err
+	}, err
 }
 
 func decodeJobs(items []store.Item) (all []*job, err error) {

@@ -129,7 +129,7 @@ func numbered(payload, producer string, epoch, seq int64) streams.Append {
 }
 
 func plainStream() streams.Create {
-	return streams.Create{Settings: streams.Settings{ContentType: plain}}
+	return streams.Create{ContentType: plain}
 }
 
 func forkOf(source string, offset, subOffset int64) streams.Create {

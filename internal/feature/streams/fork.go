@@ -74,7 +74,7 @@ func (s *Service) createFork(ctx context.Context, key string, c Create) (Result,
 
 // repeatFork answers the request for a fork whose key is the stream r already.
 func repeatFork(r *record, c Create) (Result, error) {
-	again := change{record: *r, request: request{close: c.Close, settings: inherit(c.Settings, &r.Settings)}}
+	again := change{record: *r, close: c.Close, settings: inherit(c.Settings, &r.Settings)}
 	again.origin = Origin{Key: c.Fork.Source, ID: r.Origin.ID, Offset: c.Fork.Offset, SubOffset: c.Fork.SubOffset}
 	if c.Fork.Offset == AtTail {
 		again.origin.Offset = r.Origin.Offset

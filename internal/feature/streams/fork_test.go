@@ -43,7 +43,7 @@ func TestForksKeepTheirSourcesUntilTheyAreDeleted(t *testing.T) {
 
 func TestForkOfJSONKeepsTheBytesOfValues(t *testing.T) {
 	f := newFixture(t)
-	f.create("a", streams.Create{Settings: streams.Settings{ContentType: "application/json"}, Payload: []byte(` [9007199254740993, {"a": 1e400}, 3]`)}, nil)
+	f.create("a", streams.Create{ContentType: "application/json", Payload: []byte(` [9007199254740993, {"a": 1e400}, 3]`)}, nil)
 	c := forkOf("a", 0, 2)
 	c.Payload = []byte(`"<b>"`)
 	f.create("b", c, nil)

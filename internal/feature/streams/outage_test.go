@@ -39,7 +39,7 @@ func (s *scheduleStore) Members() []string {
 
 // startScheduler runs a scheduler until the test ends, and gives it an entry for each key.
 func (f *fixture) startScheduler(checker streams.Checker, keys ...string) *scheduleStore {
-	items := &scheduleStore{lossyStore: f.store, Single: peers.Single{Name: "n1"}}
+	items := &scheduleStore{lossyStore: f.store, Name: "n1"}
 	s := streams.NewScheduler(streams.SchedulerConfig{Items: items, Nodes: items, Timeout: time.Minute, Now: f.now})
 	for _, key := range keys {
 		f.wantError("add", s.Add(f.ctx, key, f.now().Add(time.Second)), nil)

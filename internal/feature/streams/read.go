@@ -116,7 +116,7 @@ func (s *Service) readPage(ctx context.Context, key string, r *record, offset in
 	if offset < 0 || offset > st.Tail {
 		return Page{State: *st}, cmp.Or(err, fmt.Errorf("%w: it is beyond the end", ErrOffset))
 	}
-	p := pageReader{Page: Page{State: *st, Next: offset}, service: s, budget: max(maxBytes, 1)}
+	p := pageReader{State: *st, Next: offset, service: s, budget: max(maxBytes, 1)}
 	if offset == 0 && st.Appends > 0 {
 		// The state says how many chunks to expect, so the slice need not be copied as it grows.
 		p.Chunks = make([]Chunk, 0, min(st.Appends, maxReservedChunks))

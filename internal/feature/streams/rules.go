@@ -92,7 +92,7 @@ func (c *change) create() error {
 		return fmt.Errorf("%w: a stream has either a TTL or an expiry time, and no negative durations", ErrInvalid)
 	}
 	c.record = record{
-		State: State{Settings: c.settings, Lifetime: c.lifetime, Origin: c.origin, Tail: c.origin.Offset},
+		Settings: c.settings, Lifetime: c.lifetime, Origin: c.origin, Tail: c.origin.Offset,
 		nonce: c.fork.nonce, depth: c.depth,
 	}
 	return c.write(message.StreamBegin)

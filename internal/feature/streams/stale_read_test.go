@@ -96,7 +96,7 @@ func TestStoreThatWaitsForNoReplicaIsNotReadTwice(t *testing.T) {
 	f := newFixture(t)
 	f.create("s", plainStream(), nil)
 	fail := func() { t.Error("the service made a durable read") }
-	s := f.newService(storetest.Share(racingStore{replicas: replicas{isAsynchronous: true}, Backend: f.store, before: fail}))
+	s := f.newService(storetest.Share(racingStore{isAsynchronous: true, Backend: f.store, before: fail}))
 
 	_, err := s.Read(f.ctx, "s", 0, 100)
 	f.wantError("read of a new stream", err, nil)

@@ -43,7 +43,7 @@ func TestStreamIsNotTrimmedAndClosingKeepsItsTail(t *testing.T) {
 
 func TestRepeatedCreateComparesSettings(t *testing.T) {
 	f := newFixture(t)
-	c := streams.Create{Settings: streams.Settings{ContentType: plain, ExpiresAt: time.Now().Add(time.Hour)}, Payload: []byte("a")}
+	c := streams.Create{ContentType: plain, ExpiresAt: time.Now().Add(time.Hour), Payload: []byte("a")}
 	f.create("s", c, nil)
 	c.ContentType = "TEXT/plain; charset=utf-8"
 	if r := f.create("s", c, nil); !r.IsRepeated {

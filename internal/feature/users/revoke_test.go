@@ -293,7 +293,7 @@ func TestRevocationClosesTheConnectionsThatItCovers(t *testing.T) {
 		old, future, member := connect(g, 1), connect(g, now.Add(3*time.Hour).Unix()), g.Connect(gateway.Public)
 		member.Do(func(_ gateway.Session, do *gateway.Step) {
 			roster := gateway.RosterRequest{Member: &gateway.Member{User: "ann"}}
-			do.Join = []gateway.Join{{JoinRequest: gateway.JoinRequest{Key: "k", Roster: roster, Encoding: gatewaytest.Payloads{}}}}
+			do.Join = []gateway.Join{{Key: "k", Roster: roster, Encoding: gatewaytest.Payloads{}}}
 		})
 
 		if tt.isRepeated {

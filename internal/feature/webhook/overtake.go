@@ -67,7 +67,7 @@ func (s *Sender) loadOvertaking(ctx context.Context) error {
 	}
 	items, err := s.cfg.Store.GetItems(ctx, itemSet, []string{aheadItem})
 	if err == nil {
-		s.ahead = &overtaking{backlog: backlog{seed: maphash.MakeSeed()}, sent: decodeSentAhead(items[0])}
+		s.ahead = &overtaking{seed: maphash.MakeSeed(), sent: decodeSentAhead(items[0])}
 	}
 	return err
 }

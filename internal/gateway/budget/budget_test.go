@@ -11,7 +11,7 @@ import (
 func TestClassesAreInOrder(t *testing.T) {
 	t.Parallel()
 	last := uint8(0)
-	for n := 0; n < 1<<20; n++ {
+	for n := range 1 << 20 {
 		class := ClassOf(n)
 		if class < last || n > 0 && class == 0 {
 			t.Fatalf("%d bytes are of class %d, fewer of %d", n, class, last)

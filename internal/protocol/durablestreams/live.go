@@ -90,10 +90,10 @@ func (s *Server) subscribe(r *request, rd *reader) error {
 	rd.headers = unique.Make(headers.String())
 	protocol := live{s.cfg.Streams}
 	// A long poll is too short to count as a member of the key.
-	join := gateway.Join{JoinRequest: gateway.JoinRequest{
+	join := gateway.Join{
 		Key: r.key, Encoding: protocol, Resume: true, After: max(rd.offset, rd.streamID-1), Relay: true,
 		Watch: !r.isPublic, Unlisted: rd.isPoll, Unannounced: rd.isPoll,
-	}}
+	}
 	join.Admit(r.grant)
 	sent := r.Request
 	if !r.isPublic {

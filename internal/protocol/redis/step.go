@@ -175,12 +175,12 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, step *command.Step, d
 	do.Join = make([]gateway.Join, len(step.Names))
 	for i, name := range step.Names {
 		j := &do.Join[i]
-		*j = gateway.Join{JoinRequest: gateway.JoinRequest{
+		*j = gateway.Join{
 			Key:      string(name),
 			Way:      way,
 			Encoding: c.MessageFormat(step.SubscriptionKind),
 			Relay:    true,
-		}}
+		}
 		if step.Grants != nil {
 			j.Admit(step.Grants[i])
 		} else {

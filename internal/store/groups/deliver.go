@@ -104,7 +104,7 @@ func (r Rules) ReadPending(ctx context.Context, key, group, consumer string, aft
 func (g *Group) readDelivery(key string, id int64) (message.Delivery, error) {
 	m, err := g.Tx.Message(id)
 	if m == nil {
-		return message.Delivery{Message: message.Message{Key: key, ID: id}, Missing: true}, err
+		return message.Delivery{Key: key, ID: id, Missing: true}, err
 	}
 	return message.Delivery{Message: *m}, err
 }

@@ -1,6 +1,9 @@
 package lineage
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Each time pruneInterval rows have been added to a key, a replacement examines up to pruneRows
 // runs and as many series. So outdated rows are removed faster than new rows are added, and no
@@ -91,7 +94,7 @@ func deleteRows(w Writer, prefix string) {
 	for name := range w.Rows(prefix, "") {
 		names = append(names, name)
 	}
-	for i := len(names) - 1; i >= 0; i-- { // A sorted slice shrinks fastest from its end.
-		w.DeleteRow(names[i])
+	for _, name := range slices.Backward(names) { // A sorted slice shrinks fastest from its end.
+		w.DeleteRow(name)
 	}
 }

@@ -34,7 +34,7 @@ func TestOldRecordsOwnersAndTokensExpire(t *testing.T) {
 	ctx, now := context.Background(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := memory.New(memory.Config{Now: func() time.Time { return now }})
 	add := func(key string, expires time.Time) {
-		e := store.Entry{Message: message.Message{Key: key, ID: message.IDAt(now), Expires: expires}}
+		e := store.Entry{Key: key, ID: message.IDAt(now), Expires: expires}
 		if err := s.Append(ctx, []store.Entry{e})[0]; err != nil {
 			t.Fatalf("Append to %s: %v", key, err)
 		}

@@ -72,7 +72,7 @@ func TestTrimReleasesMemory(t *testing.T) {
 	s := memory.New(memory.Config{})
 	before := testkit.LiveHeap()
 	for range 50_000 {
-		e := store.Entry{Message: message.Message{Key: "k", ID: last + 4, Prev: last, Expires: message.Never, Payload: make([]byte, 1000)}}
+		e := store.Entry{Key: "k", ID: last + 4, Prev: last, Expires: message.Never, Payload: make([]byte, 1000)}
 		last = e.ID
 		if last > 4*40_000 {
 			e.Trim.Keep = 10

@@ -200,7 +200,7 @@ func (in *instance) readPendingOf(ctx context.Context, g *group, consumer string
 		if m, readErr = in.message(ctx, g.key, id, now); readErr != nil {
 			return false
 		}
-		d := message.Delivery{Message: message.Message{Key: g.key, ID: id}, Missing: m == nil}
+		d := message.Delivery{Key: g.key, ID: id, Missing: m == nil}
 		if m != nil {
 			d.Message = *m
 		}

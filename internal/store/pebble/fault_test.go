@@ -227,7 +227,7 @@ func TestHangingDisk(t *testing.T) {
 }
 
 func appendFirstMessage(ctx context.Context, s store.Store, key string) error {
-	e := store.Entry{Message: message.Message{Key: key, ID: 4, Expires: message.Never}}
+	e := store.Entry{Key: key, ID: 4, Expires: message.Never}
 	return s.Append(ctx, []store.Entry{e})[0]
 }
 

@@ -53,7 +53,7 @@ func (d *groupClient) createGroup(t *testing.T, s store.Groups) {
 func (d *groupClient) step(s *pebble.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	e := store.Entry{Message: message.Message{Key: d.key, ID: message.NextID(time.Now(), d.last), Prev: d.last, Expires: message.Never, Payload: payload}}
+	e := store.Entry{Key: d.key, ID: message.NextID(time.Now(), d.last), Prev: d.last, Expires: message.Never, Payload: payload}
 	err := s.Append(ctx, []store.Entry{e})[0]
 	if err == nil {
 		d.mu.Lock()
@@ -335,7 +335,7 @@ func TestIdleGroupsUseNoMemory(t *testing.T) {
 	// Without cgo, the caches of Pebble are part of the heap, so they must be smaller than the
 	// limit.
 	s := mustOpen(t, pebble.Config{Dir: t.TempDir(), CacheBytes: 256 << 10, MemTableBytes: 256 << 10})
-	e := store.Entry{Message: message.Message{ID: 4, Expires: message.Never}}
+	e := store.Entry{ID: 4, Expires: message.Never}
 	for k := range keys {
 		e.Key = keyName(k)
 		if err := s.Append(t.Context(), []store.Entry{e})[0]; err != nil {

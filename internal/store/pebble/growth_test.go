@@ -77,9 +77,9 @@ func TestSweeperKeepsUpWithShortLivedMessages(t *testing.T) {
 		for i := range last {
 			for range each {
 				id := message.NextID(time.Now(), last[i])
-				entries = append(entries, store.Entry{Message: message.Message{
+				entries = append(entries, store.Entry{
 					Key: fmt.Sprint("busy", i), ID: id, Prev: last[i], Expires: time.Now().Add(time.Millisecond), Payload: make([]byte, 100),
-				}})
+				})
 				last[i] = id
 			}
 		}

@@ -66,7 +66,7 @@ func (h *history) append(k *keyHistory, s store.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	id := h.id.Add(message.IDStep)
-	e := store.Entry{Message: message.Message{Key: k.name, ID: id, Prev: k.last, Expires: message.Never, Payload: payload}}
+	e := store.Entry{Key: k.name, ID: id, Prev: k.last, Expires: message.Never, Payload: payload}
 	err := s.Append(ctx, []store.Entry{e})[0]
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -94,7 +94,7 @@ func (h *history) append(k *keyHistory, s store.Store) error {
 // tryAppend appends one message and returns its error.
 func (h *history) tryAppend(t *testing.T, s store.Store) error {
 	t.Helper()
-	e := store.Entry{Message: message.Message{Key: "refused", ID: h.id.Add(message.IDStep), Expires: message.Never}}
+	e := store.Entry{Key: "refused", ID: h.id.Add(message.IDStep), Expires: message.Never}
 	return s.Append(context.Background(), []store.Entry{e})[0]
 }
 

@@ -155,7 +155,7 @@ func TestRecordsOfManyKeys(t *testing.T) {
 		for _, i := range rng.Perm(keys)[:keys/2] {
 			key := fmt.Sprint("key", i)
 			id += message.IDStep
-			entries = append(entries, store.Entry{Message: message.Message{Key: key, ID: id, Prev: want[key].Last, Expires: message.Never}})
+			entries = append(entries, store.Entry{Key: key, ID: id, Prev: want[key].Last, Expires: message.Never})
 			info := want[key]
 			if info.First == 0 {
 				info.First = id

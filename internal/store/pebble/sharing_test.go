@@ -243,7 +243,7 @@ func TestConcurrentRemovalsShareASync(t *testing.T) {
 		}
 		// These calls build on a removal in the same batch.
 		calls = append(calls, func() error { return s.CreateGroup(t.Context(), "3", "g", 0, true) }, func() error {
-			return s.Append(t.Context(), []store.Entry{{Message: message.Message{Key: "3", ID: 4, Prev: 3, Expires: message.Never}}})[0]
+			return s.Append(t.Context(), []store.Entry{{Key: "3", ID: 4, Prev: 3, Expires: message.Never}})[0]
 		})
 		before := s.syncs.Load()
 		s.queue(calls...)

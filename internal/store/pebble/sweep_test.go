@@ -183,7 +183,7 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 	push := func(n int) error {
 		id := message.NextID(clock(), last)
 		e := store.Entry{
-			Message: message.Message{Key: "k", ID: id, Prev: last, Expires: message.Never, Payload: []byte("x")},
+			Key: "k", ID: id, Prev: last, Expires: message.Never, Payload: []byte("x"),
 			IdemKey: fmt.Append(nil, "push ", n),
 		}
 		err := s.Append(t.Context(), []store.Entry{e})[0]
@@ -281,7 +281,7 @@ func TestSweepWhileAppending(t *testing.T) {
 
 func appendExpiring(t *testing.T, s store.Store, key string, id int64, expires time.Time) {
 	t.Helper()
-	e := store.Entry{Message: message.Message{Key: key, ID: id, Prev: id - 4, Expires: expires}}
+	e := store.Entry{Key: key, ID: id, Prev: id - 4, Expires: expires}
 	if err := s.Append(context.Background(), []store.Entry{e})[0]; err != nil {
 		t.Fatalf("Append %d to %s: %v", id, key, err)
 	}
@@ -345,7 +345,7 @@ func TestFullDiskKeepsMessagesWithinTheirOwnLimit(t *testing.T) {
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk})
 	mustAppendChain(t, s, time.Now(), "usual", 10, time.Hour)
 	for id := range int64(10) {
-		e := store.Entry{Message: message.Message{Key: "own", ID: id + 1, Prev: id, Expires: message.Never}, MaxStored: 100}
+		e := store.Entry{Key: "own", ID: id + 1, Prev: id, Expires: message.Never, MaxStored: 100}
 		if err := s.Append(t.Context(), []store.Entry{e})[0]; err != nil {
 			t.Fatal(err)
 		}

@@ -187,7 +187,7 @@ func TestGroupsDoNotDeadlockWithAppendsAndDeletions(t *testing.T) {
 			id, consumer := clock.Add(1), fmt.Sprint(i%3)
 			for _, key := range keys {
 				errs = append(errs, s.CreateGroup(ctx, key, "g", 0, true))
-				entries = append(entries, store.Entry{Message: message.Message{Key: key, ID: id, Prev: store.AnyPrev, Expires: message.Never}})
+				entries = append(entries, store.Entry{Key: key, ID: id, Prev: store.AnyPrev, Expires: message.Never})
 				reads = append(reads, message.GroupRead{Key: key, Group: "g", Consumer: consumer, MaxBytes: 1 << 20})
 			}
 			errs = append(errs, s.Append(ctx, entries)...)

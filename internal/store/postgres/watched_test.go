@@ -46,7 +46,7 @@ func (s watchedStore) nextEntry(key string) store.Entry {
 	last := s.firstInfo(key).Last
 	id := message.NextID(time.Now(), last)
 	return store.Entry{
-		Message: message.Message{Key: key, ID: id, Prev: last, Payload: []byte("1"), Expires: time.Now().Add(time.Hour)},
+		Key: key, ID: id, Prev: last, Payload: []byte("1"), Expires: time.Now().Add(time.Hour),
 		IdemKey: []byte(message.FormatID(id)),
 	}
 }

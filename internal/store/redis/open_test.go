@@ -49,7 +49,7 @@ func send(t *testing.T, c rueidis.Client, words ...string) string {
 
 // entry returns an entry for key that is kept for an hour.
 func entry(key string, id, prev int64) store.Entry {
-	return store.Entry{Message: message.Message{Key: key, ID: id, Prev: prev, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}}
+	return store.Entry{Key: key, ID: id, Prev: prev, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}
 }
 
 // mustAppend appends the first message of key.

@@ -59,7 +59,7 @@ func (x *agreement) setUp(rt *rapid.T) {
 	var entries []store.Entry
 	for range 5 {
 		x.id += message.IDStep
-		entries = append(entries, store.Entry{Message: message.Message{Key: "k", ID: x.id, Prev: last, Expires: message.Never, Payload: []byte("0123456789")}})
+		entries = append(entries, store.Entry{Key: "k", ID: x.id, Prev: last, Expires: message.Never, Payload: []byte("0123456789")})
 		last = x.id
 	}
 	x.compare(rt, "Append", func(s Store) (any, error) { return nil, errors.Join(s.Append(ctx, entries)...) })

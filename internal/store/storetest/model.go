@@ -97,7 +97,7 @@ func (x *modelTest) append(rt *rapid.T) {
 	var want []error
 	refused := map[string]bool{}
 	for range rapid.IntRange(1, 8).Draw(rt, "entries") {
-		e, k := store.Entry{Message: message.Message{Key: drawModelKey(rt)}}, (*modelKey)(nil)
+		e, k := store.Entry{Key: drawModelKey(rt)}, (*modelKey)(nil)
 		k = x.m.key(e.Key)
 		x.id += message.IDStep
 		e.ID, e.Prev = x.id, k.last

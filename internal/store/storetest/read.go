@@ -198,7 +198,7 @@ func testInfoSince(t *testing.T, open Open) {
 	if got := f.info("k").Since; got != cutoff {
 		t.Errorf("Since of an unknown key 40 days later = %d, want %d, 30 days ago", got, cutoff)
 	}
-	f.mustAppend(store.Entry{Message: message.Message{Key: "k", ID: message.IDAt(f.clock.Now()), Expires: message.Never}})
+	f.mustAppend(store.Entry{Key: "k", ID: message.IDAt(f.clock.Now()), Expires: message.Never})
 	f.clock.advance(40 * 24 * time.Hour)
 	if got := f.info("k").Since; got != cutoff {
 		t.Errorf("Since of a key with a record = %d, want it to stay at %d", got, cutoff)

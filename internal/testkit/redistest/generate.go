@@ -87,7 +87,7 @@ func drawWord(t *rapid.T, word string) []string {
 	}
 	if strings.Contains(word, ",") { // Commas join words that always appear together.
 		var args []string
-		for _, w := range strings.Split(word, ",") {
+		for w := range strings.SplitSeq(word, ",") {
 			args = append(args, drawWord(t, w)...)
 		}
 		return args

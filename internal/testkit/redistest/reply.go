@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -100,12 +101,7 @@ func (r reply) is(texts ...string) bool {
 	if r.kind != '$' && r.kind != '+' || r.null {
 		return false
 	}
-	for _, t := range texts {
-		if r.text == t {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(texts, r.text)
 }
 
 // isDelivery reports whether r is a message for a subscriber rather than the reply to a command.

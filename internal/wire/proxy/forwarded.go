@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 )
 
@@ -47,8 +48,8 @@ func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (clie
 // all are trusted. It returns the zero Addr if that hop is hidden or malformed.
 func rightmostUntrusted(peer netip.Addr, hops []string, trusted func(netip.Addr) bool) netip.Addr {
 	client := peer
-	for i := len(hops) - 1; i >= 0; i-- {
-		client = parseHop(hops[i])
+	for _, hop := range slices.Backward(hops) {
+		client = parseHop(hop)
 		if !client.IsValid() || !trusted(client) {
 			break
 		}

@@ -122,7 +122,7 @@ func (l *Link) carry(from, to *os.File, isDownload bool) {
 		}
 		q := lanes[ports]
 		if q == nil {
-			q = &lane{delayQueue: delayQueue{packets: make(chan packet, capacity)}}
+			q = &lane{packets: make(chan packet, capacity)}
 			lanes[ports] = q
 			l.carrying.Go(func() { q.deliver(to) })
 		}

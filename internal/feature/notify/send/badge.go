@@ -88,7 +88,7 @@ func (s *Service) enqueueBadges(ctx context.Context, users []string) error {
 		}
 		if len(keys) > 0 {
 			orders[i] = order{user: users[i], job: &job{
-				Key: keys[0], IsBadge: true, span: span{First: message.IDAt(now)},
+				Key: keys[0], IsBadge: true, First: message.IDAt(now),
 				Created: now.Add(badgeDelay), Expires: now.Add(badgeKeep), IsBulk: isBulk,
 			}}
 		}

@@ -226,7 +226,7 @@ const browserKey = "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4
 // addBrowser subscribes a browser of user to the key "room".
 func (f *fixture) addBrowser(user string) error {
 	routes := f.cfg.Devices.PublicRoutes(func(_ *http.Request, key string) (grant.Grant, error) {
-		credential := message.Credential{Kind: message.ConnectionToken, Bearer: &message.Bearer{Identity: message.Identity{User: user}, Keys: []string{key}}}
+		credential := message.Credential{Kind: message.ConnectionToken, Bearer: &message.Bearer{User: user, Keys: []string{key}}}
 		return f.authority.Grant(grant.NewRequest(credential, key, grant.Subscribe, f.authority.Stamp()))
 	})
 	body := fmt.Sprintf(`{"endpoint":%q,"keys":{"p256dh":%q,"auth":%q}}`, f.endpoint, browserKey, strings.Repeat("A", 22))

@@ -90,7 +90,7 @@ func recencyOf(it *store.Item) int64 {
 }
 
 func (j *job) target() audience.Target {
-	return audience.Target{Ref: devices.Ref{Key: j.Key, ID: j.Device}, PhoneSince: j.PhoneSince, Decided: j.Created}
+	return audience.Target{Key: j.Key, ID: j.Device, PhoneSince: j.PhoneSince, Decided: j.Created}
 }
 
 // spans returns the ranges of all messages that j may show, in the order in which it tries them.

@@ -79,7 +79,7 @@ type failedReceipt struct {
 // reopen restores the attempt that received the ticket t, so that the attempt can handle the
 // receipt.
 func (t *ticket) reopen(q *queue, stored *jobs.Job, receipt provider.Answer) failedReceipt {
-	a := &attempt{delivery: delivery{job: t.Job}, queue: q, stored: stored, shown: t.Shown}
+	a := &attempt{job: t.Job, queue: q, stored: stored, shown: t.Shown}
 	a.IsReopened = true
 	receipt.GoneSince = t.Sent
 	return failedReceipt{a, receipt}

@@ -64,7 +64,7 @@ func (d *decision) dropWoken(id int64, subject string, users []string) []string 
 // draftForInbox returns the record for a deadline, without its users. The argument "newest" is the
 // ID of the last message that was pushed before the deadline.
 func (d *decision) draftForInbox(ctx context.Context, due message.Deadline, m *summary, newest int64) (Record, error) {
-	r := Record{Key: due.Key, InboxRecord: InboxRecord{Subject: m.subject, BurstEnd: d.endOfBurst(due)}}
+	r := Record{Key: due.Key, Subject: m.subject, BurstEnd: d.endOfBurst(due)}
 	current := due
 	if m.firstID > due.ID {
 		r.Cause, current.ID = due.ID, m.firstID

@@ -28,7 +28,7 @@ type guardedNode struct {
 
 func newGuardedNode(t *testing.T) *guardedNode {
 	t.Parallel()
-	ann := &message.Bearer{Identity: message.Identity{User: "ann"}, Keys: []string{"token:listed"}}
+	ann := &message.Bearer{User: "ann", Keys: []string{"token:listed"}}
 	n := &guardedNode{fakeNode: newFakeNode(), credentials: map[string]message.Credential{
 		"@ann":    {Kind: message.ConnectionToken, Bearer: ann, RecheckIn: 10 * time.Second},
 		"secret":  {Kind: message.KeyJWT},

@@ -58,8 +58,8 @@ func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Result {
 		}
 	}
 	e := store.Entry{
-		Message: message.Message{Key: p.Key, ID: msgID, Prev: info.Last, Expires: message.Never, Form: p.Form, Payload: p.Payload},
-		Trim:    p.Trim,
+		Key: p.Key, ID: msgID, Prev: info.Last, Expires: message.Never, Form: p.Form, Payload: p.Payload,
+		Trim: p.Trim,
 	}
 	if p.Expire < 1<<62 {
 		e.Expires = k.now().Add(p.Expire)

@@ -132,7 +132,7 @@ func (p *Pipeline) Add(args [][]byte, size int) bool {
 		return false
 	}
 	var step Step
-	step.call = call{reply: reply{resp3: p.session.RESP3()}, server: p.server, session: p.session, args: args, step: &step, peer: p.peer}
+	step.call = call{resp3: p.session.RESP3(), server: p.server, session: p.session, args: args, step: &step, peer: p.peer}
 	p.server.run(&step.call)
 	switch step.Kind {
 	case Done:

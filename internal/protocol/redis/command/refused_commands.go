@@ -70,7 +70,7 @@ func (s *Server) IsCommand(name []byte) bool {
 // unsupportedCommandSet returns the names in unsupportedCommands as a set.
 func unsupportedCommandSet() map[string]bool {
 	set := make(map[string]bool)
-	for _, name := range strings.Fields(unsupportedCommands) {
+	for name := range strings.FieldsSeq(unsupportedCommands) {
 		set[name] = true
 	}
 	return set

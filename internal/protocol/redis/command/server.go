@@ -39,7 +39,7 @@ func (s *Server) SetClients(c Clients) { s.cfg.Clients = c }
 // earlier step of c is in progress, the caller may pass only commands for which IsPush is true.
 func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []byte {
 	*step = Step{Peer: step.Peer}
-	step.call = call{reply: reply{dst: dst, resp3: c.RESP3()}, server: s, session: c, args: args, step: step, peer: step.Peer}
+	step.call = call{dst: dst, resp3: c.RESP3(), server: s, session: c, args: args, step: step, peer: step.Peer}
 	k := &step.call
 	s.run(k)
 	k.ensureReceiving()

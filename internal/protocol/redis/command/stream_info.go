@@ -18,7 +18,7 @@ func xinfoStream(c *call) {
 		count, problem = c.parseFullCount()
 	}
 	s := streamInfo{
-		groupRef: groupRef{keys: c.server.cfg.Keys, groups: c.visibleGroups(), key: string(c.args[2])},
+		keys: c.server.cfg.Keys, groups: c.visibleGroups(), key: string(c.args[2]),
 		maxBytes: c.maxReplyBytes(), now: c.server.cfg.Now,
 	}
 	c.schedule(func(ctx context.Context, r *reply) {
@@ -260,7 +260,7 @@ func (r *reply) intOrNull(v int64) {
 // xinfoGroups is XINFO GROUPS key.
 func xinfoGroups(c *call) {
 	c.reserveMemory(c.maxReplyBytes())
-	s := streamInfo{groupRef: groupRef{keys: c.server.cfg.Keys, groups: c.visibleGroups(), key: string(c.args[2])}}
+	s := streamInfo{keys: c.server.cfg.Keys, groups: c.visibleGroups(), key: string(c.args[2])}
 	c.schedule(func(ctx context.Context, r *reply) {
 		info, err := keyInfo(ctx, s.keys, s.key)
 		var groups []message.Group
