@@ -30,7 +30,9 @@ func (r *rig) startAPNs() {
 func (r *rig) clientTLS() *tls.Config {
 	roots := x509.NewCertPool()
 	roots.AddCert(r.apns.Certificate())
-	return &tls.Config{RootCAs: roots, ClientSessionCache: noSessions{}}
+	// Browsers offer these keys. Go's default would make servers without ML-KEM use the costlier P-384.
+	curves := []tls.CurveID{tls.X25519MLKEM768, tls.X25519}
+	return &tls.Config{RootCAs: roots, ClientSessionCache: noSessions{}, CurvePreferences: curves}
 }
 
 // noSessions makes a client accept session tickets, as a browser does, but never use one. Go's
