@@ -2,7 +2,7 @@
 // and compares it with another version. Both read from the same node, in turns. After
 // "make build deps", run this in the root of the repository:
 //
-//   node --experimental-websocket tools/load-answers.mjs bin/js-COMMIT/sdk/js
+//   node tools/load-answers.mjs bin/js-COMMIT/sdk/js
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -14,7 +14,7 @@ import { join, resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { Gopush } from "../sdk/js/dist/server/index.js";
 
-assert.ok(process.argv[2] && globalThis.WebSocket, "usage: node --experimental-websocket tools/load-answers.mjs OTHER_PACKAGE");
+assert.ok(process.argv[2], "usage: node tools/load-answers.mjs OTHER_PACKAGE");
 const folders = [process.argv[2], "sdk/js"];
 const packages = await Promise.all(folders.map((folder) => import(resolve(folder, "dist/browser/index.js"))));
 const jwtSecret = crypto.randomUUID();

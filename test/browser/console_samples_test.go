@@ -20,15 +20,13 @@ func (p *tab) codeSample(panel, language string) string {
 	return p.evaluate(section + `.querySelector("pre").textContent`)
 }
 
-// newSampleProject returns a folder with the packages that the samples for JavaScript import.
+// newSampleProject returns a folder with the package that the samples for JavaScript import.
 func newSampleProject(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	testenv.File(t, "the compiled JavaScript package", "../../sdk/js/dist")
-	testenv.File(t, "ws", "../clients/centrifuge/node_modules/ws")
 	testkit.RunToEnd(t, exec.Command("sh", "-ec", `mkdir "$1"
-		ln -s "$PWD/../../sdk/js" "$1/gopush"
-		ln -s "$PWD/../clients/centrifuge/node_modules/ws" "$1/ws"`, "sh", filepath.Join(dir, "node_modules")))
+		ln -s "$PWD/../../sdk/js" "$1/gopush"`, "sh", filepath.Join(dir, "node_modules")))
 	return dir
 }
 
@@ -68,7 +66,7 @@ func consoleSamples(t *testing.T, b *browser) {
 	}
 	run("", "sh", "-c", listen["curl"])
 	run("", build("listen", listen["Go"]))
-	run(project, node, "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+listen["Browser"])
+	run(project, node, "--input-type=module", "-e", listen["Browser"])
 	all := fmt.Sprintf(`"subscribers":%d`, 1+len(apps))
 	testkit.Eventually(t, "the page and the apps listen", func() bool {
 		return strings.Contains(testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/"+url.PathEscape(key)), "").Body, all)

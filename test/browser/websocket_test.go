@@ -124,9 +124,8 @@ func testWebSocketInBrowser(t *testing.T, b *browser) {
 func TestWebSocketInNodeJS(t *testing.T) {
 	t.Parallel()
 	program := testenv.Program(t, "node")
-	testenv.Need(t, "WebSocket in Node", exec.Command(program, "--experimental-websocket", "--eval", "0").Run)
 	n := testkit.StartNode(t)
-	cmd := exec.CommandContext(t.Context(), program, "--experimental-websocket", "testdata/subscriber.mjs",
+	cmd := exec.CommandContext(t.Context(), program, "testdata/subscriber.mjs",
 		"ws://"+n.Public[0]+"/sub?key=k&heartbeat=30&ver=1&mid=0")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -89,7 +89,7 @@ func TestDocsStart(t *testing.T) {
 	node := m.serve("--config", "gopush.toml")
 	m.run(testkit.DocsBlock(t, "docs/start/clients.md", "sh push"))
 	program := testkit.StartProcess(t, m.program("docs/start/clients.md", "go", "subscribe"))
-	app := m.command("node", "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+testkit.DocsBlock(t, "docs/start/clients.md", "js sdk"))
+	app := m.command("node", "--input-type=module", "-e", testkit.DocsBlock(t, "docs/start/clients.md", "js sdk"))
 	app.Dir = "../clients/centrifuge"
 	sdk := testkit.StartProcess(t, app)
 	sdk.Expect("ID { home: 2 }")

@@ -132,8 +132,8 @@ export function listening({key}) {
   const note = sign => token ? tokenNote(sign, key) : "";
   const emulator = /^(127\.|localhost|\[::1\])/.test(host) ? "// The Android emulator reaches this machine at 10.0.2.2.\n" : "";
   const serverSideNote = "A signed-in user's own key needs no subscription. Its messages arrive here.";
-  const subscribe = options => `const gopush = connect({
-  url: ${string(`${tls ? "https" : "http"}://${host}`)},${token ? `\n  keyToken: async () => "TOKEN",` : ""}${options}
+  const subscribe = `const gopush = connect({
+  url: ${string(`${tls ? "https" : "http"}://${host}`)},${token ? `\n  keyToken: async () => "TOKEN",` : ""}
 });
 gopush.subscribe(${string(key)}, {
   onMessage: ({ data }) => console.log(data),
@@ -142,13 +142,12 @@ gopush.subscribe(${string(key)}, {
     Browser: `${install}
 ${note("//")}import { connect } from "gopush";
 
-${subscribe("")}`,
-    "Node.js": `${install}, and ws
+${subscribe}`,
+    "Node.js": `${install}
 // Save as listen.mjs
 ${note("//")}import { connect } from "gopush";
-import WebSocket from "ws";
 
-${subscribe("\n  centrifuge: { websocket: WebSocket },")}`,
+${subscribe}`,
     Flutter: `// flutter pub add centrifuge
 ${emulator}${note("//")}import "dart:convert";
 import "package:centrifuge/centrifuge.dart" as cf;

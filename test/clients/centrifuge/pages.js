@@ -2,11 +2,10 @@
 // every message that arrives in the user's personal key.
 
 import { Centrifuge } from "centrifuge";
-import WebSocket from "ws";
 
 const [url, ...tokens] = process.argv.slice(2);
 for (const token of tokens) {
-  const client = new Centrifuge(url, { token, websocket: WebSocket, maxReconnectDelay: 1000 });
+  const client = new Centrifuge(url, { token, maxReconnectDelay: 1000 });
   client.on("subscribed", ({ channel, wasRecovering, recovered }) => {
     if (!recovered) console.log(channel, wasRecovering ? "gap" : "open");
   });
