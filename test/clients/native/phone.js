@@ -40,7 +40,7 @@ const phone = {
   __turboModuleProxy: (name) => modules[name],
 };
 runInNewContext(readFileSync(bundle, "utf8"), phone);
-assert.equal(runInNewContext(`new URL("http://example.com/a").href`, phone), "http://example.com/a/", "the URL is not React Native's");
+assert.equal(runInNewContext(`new URL("http://example.com/a/../b").href`, phone), "http://example.com/a/../b", "the URL is not React Native's");
 assert.deepEqual(Object.values(phone.app).map((value) => typeof value), ["function", "function", "function"]);
 
 // The delays are so long that only the return to the foreground can make the client reconnect.

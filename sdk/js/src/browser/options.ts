@@ -48,7 +48,7 @@ export function resolveURL({ url }: Options, path: string): string {
       .trim()
       .replace(/^ws(?=s?:)/, "http")
       .replace(/\/$/, "") + path;
-  // React Native's URL would append a slash.
+  // In React Native 0.81, URL would append a slash.
   return /^https?:\/\//.test(joined) ? joined : new URL(joined, globalThis.location?.href).href;
 }
 
