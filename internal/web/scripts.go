@@ -54,7 +54,8 @@ type script struct {
 
 func newScript(text []byte, caching string) *script {
 	var compressed bytes.Buffer
-	w := gzip.NewWriter(&compressed)
+	// A script is compressed only once, so the slowest level costs little.
+	w, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression)
 	w.Write(text) // Writing to a bytes.Buffer cannot fail.
 	w.Close()
 

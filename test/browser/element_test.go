@@ -304,7 +304,7 @@ func TestElementFileIsSmallAndLoadsOnServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	var compressed bytes.Buffer
-	w := gzip.NewWriter(&compressed)
+	w, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression) // The node uses this level.
 	_, _ = w.Write(code)
 	w.Close()
 	if compressed.Len() > 68_000 {
