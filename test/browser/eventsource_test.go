@@ -99,7 +99,9 @@ func TestEventSourceResumesBeforeItsFirstMessage(t *testing.T) {
 		testenv.File(t, "eventsource", "../clients/centrifuge/node_modules/eventsource")
 		t.Parallel()
 		test(t, func(script string) func(...string) {
-			cmd := exec.Command(node, "--input-type=module", "-e", `import {EventSource} from "eventsource";`+script)
+			// The package does not keep Node.js running while it waits to reconnect.
+			const setup = `import {EventSource} from "eventsource"; setInterval(() => {}, 60_000);`
+			cmd := exec.Command(node, "--input-type=module", "-e", setup+script)
 			cmd.Dir = "../clients/centrifuge"
 			testkit.SetProcessGroup(cmd)
 			return testkit.StartProcess(t, cmd).Expect
