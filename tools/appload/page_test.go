@@ -97,7 +97,8 @@ func recordImitation(p *page) string {
 func packageCommand(t *testing.T, r *rig, folder, user, key string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, "node", "testdata/page.mjs",
+	// The Centrifuge SDK reads localStorage, about which Node.js warns.
+	cmd := exec.CommandContext(ctx, "node", "--disable-warning=ExperimentalWarning", "testdata/page.mjs",
 		folder, "https://"+r.cluster[0].public, r.apiKey, r.signToken(user), key, payload)
 	cmd.Env = append(os.Environ(), "NODE_EXTRA_CA_CERTS="+filepath.Join(r.dir, "cert.pem"))
 	return cmd
