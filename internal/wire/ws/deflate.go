@@ -19,7 +19,7 @@ const flushMark = "\x00\x00\xff\xff"
 const streamEnd = flushMark + "\x01\x00\x00\xff\xff"
 
 // compressionLevel is the fastest flate level that searches for matches. On JSON of 0.4 to 4 KiB it
-// takes half the time of level 6, and its output is at most 5 % longer.
+// takes 50 to 85 % of the time of level 6, and its output is at most 5 % longer.
 const compressionLevel = flate.BestSpeed
 
 // Deflater compresses messages for AppendFrame and AppendMasked. Each event loop has its own. Its
