@@ -23,7 +23,9 @@ func TestYourAppWithManyPages(t *testing.T) {
 			a := startYourApp(t, "", nil)
 			ctx, cancel := context.WithTimeout(t.Context(), 3*browserTimeout)
 			defer cancel()
-			output, err := exec.CommandContext(ctx, node, "testdata/your-app/many-pages.mjs", a.url, a.publicURL, pages).CombinedOutput()
+			// The schedule may set a timer for the past, which browsers accept without a warning.
+			output, err := exec.CommandContext(ctx, node, "--disable-warning=TimeoutNegativeWarning",
+				"testdata/your-app/many-pages.mjs", a.url, a.publicURL, pages).CombinedOutput()
 			var got struct{ Renderings, Seconds, Spread, LongestWait float64 }
 			if err != nil || json.Unmarshal(output, &got) != nil {
 				t.Fatalf("not all pages show the last write (%v):\n%s", err, output)

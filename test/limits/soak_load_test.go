@@ -108,6 +108,7 @@ func (s *soak) kick(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	req.Close = true // An idle connection would look like a leak of the node.
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return err
