@@ -24,7 +24,7 @@ func TestComposeRunsOneNodeForItsWholeLife(t *testing.T) {
 	block := func(name string) string { return testkit.DocsBlock(t, "docs/operate/containers.md", "sh "+name) }
 	const (
 		exec      = "docker compose exec gopush /gopush "
-		subscribe = "GOPUSH_TOKEN=$(" + exec + "token --jwt --user 42) gopush sub --after 0 'inbox:#42'"
+		subscribe = "GOPUSH_TOKEN=$(" + exec + "token --jwt --user 42) gopush sub --config= --after 0 'inbox:#42'"
 		hello     = `{"text":"Hello"}`
 		shipped   = `{"text":"Your order has shipped"}`
 	)
