@@ -99,6 +99,10 @@ func TestStatsRecordActivity(t *testing.T) {
 	p := n.Subscribe("k", "", "1", "0")
 	n.Subscribe("gone").Close()
 	n.ExpectClosed("peer_closed", 1)
+	// The first step may be arbitrarily short, and its rate therefore arbitrarily high.
+	testkit.Eventually(t, "the first step has ended", func() bool {
+		return slices.ContainsFunc(readCharts(n, 5).Pushes, func(rate *float64) bool { return rate != nil })
+	})
 	for range 20 {
 		n.Push("k", `"x"`, "")
 		p.ReadMessage()
@@ -115,7 +119,7 @@ func TestStatsRecordActivity(t *testing.T) {
 	testkit.Eventually(t, "the pushes are in the history", func() bool {
 		c = readCharts(n, 5)
 		// The sum multiplies each rate by the nominal length of a time step. It exceeds the 20
-		// pushes if the first step was shorter, and falls short if the node ended a step late.
+		// pushes if the node began a step late, and falls short if it ended one late.
 		return known(c.Pushes) > 10
 	})
 	// A step may end between a push and its delivery. One message adds at most 5 to a sum, and the
