@@ -218,3 +218,14 @@ func TestIdleStoreRarelySendsInfoDirectly(t *testing.T) {
 		return count.Load() == before
 	})
 }
+
+func TestHostThatHidesItsSettingsIsRefusedOnlyForWhatItShows(t *testing.T) {
+	t.Parallel()
+	_, cfg := startRestricted(t, server.RedisRestrictions{})
+	cfg.RequireDurable = true
+	wantRefusal(t, cfg, "has maxmemory-policy volatile-lru,")
+
+	_, cfg = startRestricted(t, server.RedisRestrictions{HidesServer: true})
+	cfg.RequireDurable = true
+	wantRefusal(t, cfg)
+}

@@ -58,17 +58,6 @@ func TestUnsafeSettingsAreRefused(t *testing.T) {
 	}
 }
 
-func TestHostThatHidesItsSettingsIsRefusedOnlyForWhatItShows(t *testing.T) {
-	t.Parallel()
-	_, cfg := startRestricted(t, server.RedisRestrictions{})
-	cfg.RequireDurable = true
-	wantRefusal(t, cfg, "has maxmemory-policy volatile-lru,")
-
-	_, cfg = startRestricted(t, server.RedisRestrictions{HidesServer: true})
-	cfg.RequireDurable = true
-	wantRefusal(t, cfg)
-}
-
 func TestUnsafeRedisCanBeCopied(t *testing.T) {
 	t.Parallel()
 	cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}, RequireDurable: true}
