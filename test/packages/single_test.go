@@ -105,7 +105,7 @@ func TestComposeRunsOneNodeForItsWholeLife(t *testing.T) {
 	t.Log("A restore brings back the messages of the backup, keeps the replaced data, and spares the app.")
 	g.run(block("restore"))
 	g.expect("docker compose ps -q app", app)
-	g.run("gopush serve --data /var/backups/gopush-replaced-* --public 127.0.0.1:7969 --admin 127.0.0.1:7970 --ops 127.0.0.1:7971 &>/dev/null &")
+	g.run("gopush serve --config= --auth none --data /var/backups/gopush-replaced-* --public 127.0.0.1:7969 --admin 127.0.0.1:7970 --ops 127.0.0.1:7971 &>/dev/null &")
 	g.await("curl -fsS 127.0.0.1:7970/v1/keys/inbox:%2342/messages | grep undone")
 	g.run("kill $!")
 	g.subscribe(subscribe)
