@@ -41,9 +41,13 @@ needServers() {
 	need "peer in benchmarks" mosquitto mosquitto
 }
 
+# needJavaScript installs nothing, because Debian's Node.js is too old.
 needJavaScript() {
-	need "JavaScript" nodejs node
-	need "JavaScript" npm npm
+	if ! there node || ! there npm; then
+		echo "missing  Node.js; install version 26 or later, with npm" >&2
+		exit 1
+	fi
+	echo "found    node (JavaScript)"
 }
 
 needTestTools() {
