@@ -278,8 +278,8 @@ func testStalledHandshake(t *testing.T, engine gateway.Engine) {
 	}
 }
 
-// clientHello returns the first bytes that a TLS client sends. They have a key for X25519, so that a
-// node with only that curve need not ask for another one.
+// clientHello returns the first bytes that a TLS client sends. They have a key for X25519, so that
+// a node with only that curve need not ask for another one.
 func clientHello(t *testing.T) string {
 	ours, client := net.Pipe()
 	go tls.Client(client, &tls.Config{InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.X25519MLKEM768, tls.X25519}}).Handshake()

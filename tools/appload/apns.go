@@ -30,7 +30,8 @@ func (r *rig) startAPNs() {
 func (r *rig) clientTLS() *tls.Config {
 	roots := x509.NewCertPool()
 	roots.AddCert(r.apns.Certificate())
-	// Browsers offer these keys. Go's default would make servers without ML-KEM use the costlier P-384.
+	// Browsers offer these keys. With Go's default, servers without ML-KEM would use P-384, which
+	// costs more.
 	curves := []tls.CurveID{tls.X25519MLKEM768, tls.X25519}
 	return &tls.Config{RootCAs: roots, ClientSessionCache: noSessions{}, CurvePreferences: curves}
 }
