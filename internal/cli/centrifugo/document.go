@@ -62,11 +62,7 @@ func parseYAML(text []byte) (document map[string]any, err error) {
 		if err := decoder.Decode(&value); errors.Is(err, io.EOF) {
 			return document, nil
 		} else if err != nil {
-			message := strings.TrimPrefix(err.Error(), "yaml: ")
-			if bytes.Contains(text, []byte("\n\t")) {
-				message += "; indent with spaces, not with tabs"
-			}
-			return nil, errors.New("this is not valid YAML: " + message)
+			return nil, yamlError(text, err)
 		}
 		table, isTable := asTable(value)
 		switch {
@@ -79,6 +75,23 @@ func parseYAML(text []byte) (document map[string]any, err error) {
 			document = table
 		}
 	}
+}
+
+// quotation matches the part of the YAML library's message that quotes the file.
+var quotation = regexp.MustCompile("(?s)['`].*['`]")
+
+// yamlError returns the error for a text that the YAML library has refused with err.
+func yamlError(text []byte, err error) error {
+	message := strings.TrimPrefix(err.Error(), "yaml: ")
+	// The scanner and the parser quote only punctuation. Later stages quote values, such as secrets.
+	cause, ok := errors.AsType[*yaml.LoadError](err)
+	if isSyntax := ok && (cause.Stage == yaml.ScannerStage || cause.Stage == yaml.ParserStage); !isSyntax {
+		message = quotation.ReplaceAllString(message, "…")
+	}
+	if bytes.Contains(text, []byte("\n\t")) {
+		message += "; indent with spaces, not with tabs"
+	}
+	return errors.New("this is not valid YAML: " + message)
 }
 
 // syntaxError returns the error for a mistake in the given line of text. Lines are counted from 1.
