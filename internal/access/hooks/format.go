@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"gopush/internal/access/auth"
 	"gopush/internal/access/jwtkey"
 	"gopush/internal/base/charset"
+	"gopush/internal/base/jsonerr"
 	"gopush/internal/base/timetext"
 )
 
@@ -103,6 +105,9 @@ func (r *result) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*members)(r))
 }
 
+// UnmarshalJSONFrom is like UnmarshalJSON, but its errors name the field.
+func (r *result) UnmarshalJSONFrom(d *jsontext.Decoder) error { return jsonerr.Unmarshal(d, r) }
+
 // object is a JSON object. It also accepts [], which PHP writes for an empty object.
 type object[T any] map[string]T
 
@@ -112,6 +117,9 @@ func (o *object[T]) UnmarshalJSON(text []byte) error {
 	}
 	return json.Unmarshal(text, (*map[string]T)(o))
 }
+
+// UnmarshalJSONFrom is like UnmarshalJSON, but its errors name the field.
+func (o *object[T]) UnmarshalJSONFrom(d *jsontext.Decoder) error { return jsonerr.Unmarshal(d, o) }
 
 func isEmptyList(text []byte) bool {
 	return text[0] == '[' && len(bytes.Trim(text, "[] \t\r\n")) == 0
@@ -131,7 +139,11 @@ func parseAnswer(body []byte, read func(*result) error) error {
 		return errors.New("it is not a JSON object")
 	}
 	var a answer
-	if err := json.Unmarshal(body, &a); err != nil {
+	err = json.Unmarshal(body, &a)
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return errors.New(jsonerr.Describe(mismatch.Field, mismatch))
+	}
+	if err != nil {
 		return err
 	}
 	switch d, e := a.Disconnect, a.Error; {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"gopush/internal/base/jsonerr"
 	"gopush/internal/web"
 )
 
@@ -40,6 +42,9 @@ func (m *methodName) UnmarshalJSON(text []byte) error {
 	*m = methodName(strings.ToLower(string(*m)))
 	return err
 }
+
+// UnmarshalJSONFrom is like UnmarshalJSON, but its errors name the field.
+func (m *methodName) UnmarshalJSONFrom(d *jsontext.Decoder) error { return jsonerr.Unmarshal(d, m) }
 
 // checkBody returns body without a byte order mark, or an error if body cannot be JSON or has
 // too many entries.
@@ -131,7 +136,7 @@ func hasNoMembers(text []byte) bool { return len(text) == 0 || string(text) == "
 // describeJSONError describes an error of package json without the names of Go types.
 func describeJSONError(err error) string {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return web.DescribeTypeError(cmp.Or(e.Field, "the value"), e)
+		return jsonerr.Describe(cmp.Or(e.Field, "the value"), e)
 	}
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 		return fmt.Sprintf("invalid JSON at byte %d: %v", e.Offset, e)
