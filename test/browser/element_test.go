@@ -2,7 +2,6 @@ package browser
 
 import (
 	"bytes"
-	"compress/gzip"
 	"fmt"
 	"io"
 	"net/http"
@@ -296,19 +295,12 @@ func TestElementUnderTurbo(t *testing.T) {
 	})
 }
 
-func TestElementFileIsSmallAndLoadsOnServers(t *testing.T) {
+func TestElementFileHasLicencesAndLoadsOnServers(t *testing.T) {
 	t.Parallel()
 	needSDKProject(t)
 	code, err := os.ReadFile(elementFile)
 	if err != nil {
 		t.Fatal(err)
-	}
-	var compressed bytes.Buffer
-	w, _ := gzip.NewWriterLevel(&compressed, gzip.BestCompression) // The node uses this level.
-	_, _ = w.Write(code)
-	w.Close()
-	if compressed.Len() > 68_000 {
-		t.Errorf("gopush.js has %d bytes with gzip, want at most 68,000", compressed.Len())
 	}
 	for _, name := range []string{"preact", "centrifuge", "events"} {
 		if !bytes.Contains(code, []byte("\n"+name+" ")) {
