@@ -3,7 +3,7 @@
 TOOL := $(GO) tool -modfile=tools/go.mod
 
 # These packages have files with the build tag "proof".
-PROOF := ./internal/testkit/fault ./internal/node
+PROOF := ./internal/base/promise ./internal/channel ./internal/node ./internal/testkit/fault
 
 lint: runner ## Build the website, check the formatting, and run go vet, staticcheck, Prettier, ESLint, tsc, Ruff, mypy and the checks of the npm package
 	@$(MAKE) --no-print-directory -k -j3 OVERLAP=1 stage-lint-format stage-lint-staticcheck stage-lint-site stage-lint-package stage-lint-python
