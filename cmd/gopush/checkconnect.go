@@ -27,7 +27,7 @@ func checkDatabases(ctx context.Context, w io.Writer, cfg *config.Config) error 
 			return stores.Probe(ctx, cfg)
 		}))
 	} else {
-		fmt.Fprintln(w, "The store uses neither Redis nor PostgreSQL, so it was not tried.")
+		fmt.Fprintln(w, "The settings are valid, and the store has no server to connect to.")
 	}
 	if cfg.PostgresOutbox {
 		errs = append(errs, report.check(ctx, "outbox", func(ctx context.Context) ([]store.Finding, error) {

@@ -17,9 +17,9 @@ func expectVerdict(t *testing.T, wantCode int, want string, flags ...string) {
 	}
 }
 
-func TestConnectSaysThatTheEmbeddedStoreWasNotTried(t *testing.T) {
+func TestConnectGivesAVerdictForTheEmbeddedStore(t *testing.T) {
 	t.Parallel()
-	expectVerdict(t, 0, "was not tried")
+	expectVerdict(t, 0, "The settings are valid")
 }
 
 func TestConnectNamesAnUnreachableDatabase(t *testing.T) {
