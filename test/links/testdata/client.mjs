@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { connect as connectHTTP2 } from "node:http2";
 import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
+import tls from "node:tls";
 
 const { Kind, Transport, URL: url, Keys: keys, Token: token, PingDelay } = JSON.parse(process.argv[2]);
 const [key] = keys;
@@ -59,6 +60,11 @@ function followNetwork(client) {
 }
 
 function pusher() {
+  // The lab has no host names. Unlike a browser, pusher-js would send the IP address as the server's
+  // name, which Node.js refuses.
+  const connectTLS = tls.connect;
+  tls.connect = (options, onConnect) => connectTLS({ ...options, servername: "" }, onConnect);
+
   const Pusher = load("pusher", "pusher-js");
   const { hostname, port, protocol } = new URL(url);
   const client = new Pusher("key", {
