@@ -104,9 +104,14 @@ $(LATER_STEPS): export TESTENV := $(SELECTION)
 $(LATER_STEPS): runner
 LATER := RAPID_CHECKS=$(CHECKS) $(STAGE)
 
+# The race detector compiles every package again, which takes longer than its tests in CI do. It is
+# quicker without debug information and inlining. Our own code and the standard library keep the
+# latter, because some tests count allocations.
+DETECTOR := -race '-gcflags=all=-l -dwarf=false' -gcflags=std=-dwarf=false -gcflags=gopush/...=-dwarf=false
+
 # The race detector needs cgo, with which Pebble would compile and test a compressor in C. The tag
 # selects the one in Go, which the released binary has.
-RACE := -race -tags $(TAGS),pebblegozstd
+RACE := $(DETECTOR) -tags $(TAGS),pebblegozstd
 
 test-ci:
 	@$(LATER) -packages ci 'selected tests with servers' $(GOTEST)
@@ -124,10 +129,10 @@ test-race:
 	@CGO_ENABLED=1 $(LATER) -packages race 'race detector' $(GOTEST) $(RACE) -p $$(($(PACKAGES) + 1))
 
 test-faults:
-	@CGO_ENABLED=1 $(STAGE) 'fault injection' $(GOTEST) -race -tags $(TAGS),proof ./internal/testkit/fault
+	@CGO_ENABLED=1 $(STAGE) 'fault injection' $(GOTEST) $(DETECTOR) -tags $(TAGS),proof ./internal/testkit/fault
 
 test-tools:
-	@CGO_ENABLED=1 $(STAGE) 'tools module' $(GO) -C tools test -count=1 -race -vet=off ./...
+	@CGO_ENABLED=1 $(STAGE) 'tools module' $(GO) -C tools test -count=1 $(DETECTOR) -vet=off ./...
 
 race-all:
 	@CGO_ENABLED=1 $(LATER) -packages all 'race detector' $(GO) test -json -count=1 -vet=off $(RACE) -timeout $(PACKAGE_TIMEOUT)
