@@ -70,8 +70,9 @@ bin/durable-streams-reference: tools/durablestreams/package-lock.json | bin
 	ln -sf ../tools/durablestreams/serve.js $@
 	touch $@
 
+# The plugin's version of Caddy panics with the new implementation of package json.
 bin/durable-streams-caddy:
-	GOBIN=$(CURDIR)/bin $(GO) install github.com/durable-streams/durable-streams/packages/caddy-plugin/cmd/caddy@v0.0.0-20260116005712-42bf4d3b3e45
+	GOEXPERIMENT=nojsonv2 GOBIN=$(CURDIR)/bin $(GO) install github.com/durable-streams/durable-streams/packages/caddy-plugin/cmd/caddy@v0.0.0-20260116005712-42bf4d3b3e45
 	mv bin/caddy $@
 
 # Mercure is under the AGPL, so it is built as its own program, and no module of gopush requires it.
