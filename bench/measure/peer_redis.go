@@ -29,9 +29,6 @@ dir DIR
 save ""
 maxclients ` + peerConnections + `
 loglevel warning
-# A node refuses a Redis without persistence if it can see that, and the last release has no
-# setting to allow it.
-rename-command CONFIG ""
 `,
 		disk: `
 appendonly yes

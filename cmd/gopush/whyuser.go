@@ -42,8 +42,7 @@ func (c *whyCmd) explainUser(ctx context.Context, app *kong.Kong, line commandLi
 		text := strings.TrimSpace(n.Text + " " + n.Advice)
 		heading := strings.TrimSpace(n.Key + "  " + n.ID + "  " + n.Name)
 		if n.State != "" {
-			// A node of version 0.12.0 reports no outcome.
-			states := strings.TrimPrefix(strings.Join(slices.Compact([]string{n.Outcome, n.Sight, n.State}), ", "), ", ")
+			states := strings.Join(slices.Compact([]string{n.Outcome, n.Sight, n.State}), ", ")
 			heading += "  " + strings.ReplaceAll(states, "_", " ")
 		}
 		fmt.Fprintf(app.Stdout, "%s  %s\n    %s\n", formatTime(n.Time, now), escapeCell(heading), escapeCell(text))

@@ -1948,7 +1948,6 @@ components:
         expire:
           description: >-
             How many seconds a message is stored if its push does not say so; 0 if it is not stored.
-            Nodes before version 0.13.0 omit it.
           type: number
           format: double
         warning:

@@ -59,9 +59,6 @@ func (a *auditReader) serveList(r *http.Request) (any, error) {
 	if len(entries) > limit {
 		page.Entries, page.Next = entries[:limit], entries[limit-1].ID
 	}
-	if user := q.Get("user"); user != "" { // Nodes of version 0.12.0 ignore auditQuery.User.
-		page.Entries = slices.DeleteFunc(page.Entries, func(e auditlog.Entry) bool { return e.User != user })
-	}
 	return page, err
 }
 

@@ -37,7 +37,7 @@ type recordQuery struct {
 	Key   string `json:"key"`
 	Limit int    `json:"limit"`
 	// User lets a node leave out the subscriptions and reads of other users. It must be equal to
-	// records.UserOf(User). Nodes of version 0.12.0 ignore it.
+	// records.UserOf(User).
 	User string `json:"user,omitempty"`
 	// Reads also requests the records that show when the key's history was read.
 	Reads bool `json:"reads,omitempty"`

@@ -72,9 +72,7 @@ func compareAccess(before, now *cell, prefixes []string) {
 
 			was, is := before.serves(v, prefix), now.serves(v, prefix)
 			t.Logf("%s in %s was served: %t, and is served: %t", v.name, prefix, was, is)
-			// In 0.12.0, a client could resume without the right to the history.
-			isStricter := prefix == "no-history:" && was && !is
-			if is != was && !isStricter {
+			if is != was {
 				t.Errorf("the access of the client %s to %s has changed from %t to %t", v.name, prefix, was, is)
 			}
 		}

@@ -119,7 +119,7 @@ func TestNodeRefusesTheStoreOfAnotherEnvironment(t *testing.T) {
 func TestRefusedNodeDoesNotClaimTheStore(t *testing.T) {
 	t.Parallel()
 	store := []string{"--store", "redis", "--redis.address", server.StartRedis(t).Addr, "--redis.allow-loss"}
-	// Without secrets, this node leaves no fingerprints, like a node of 0.12.0.
+	// Without secrets, this node leaves no fingerprints.
 	if err := testkit.StartNode(t, append(slices.Clone(store), "--auth", "token")...).Stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -30,12 +30,10 @@ func (r *rig) startStore() {
 	_, r.store.port, _ = net.SplitHostPort(address)
 	switch r.store.name {
 	case "redis":
-		// A node refuses a Redis without persistence if it can see that, and the last release has no
-		// setting to allow it.
-		server := r.command("redis-server", "--bind", "127.0.0.1", "--port", r.store.port, "--save", "", "--rename-command", "CONFIG", "")
+		server := r.command("redis-server", "--bind", "127.0.0.1", "--port", r.store.port, "--save", "")
 		r.store.pid = r.start(server, syscall.SIGKILL)
 		r.await("Redis to start", func() bool { return r.command("redis-cli", "-p", r.store.port, "ping").Run() == nil })
-		r.store.setting = fmt.Sprintf("redis.address = %q", r.startTap(address))
+		r.store.setting = fmt.Sprintf("redis.address = %q\nredis.allow_loss = true", r.startTap(address))
 	case "postgres":
 		r.startPostgres()
 		r.store.setting = fmt.Sprintf("postgres.url = 'postgres://postgres@%s/postgres?sslmode=disable'", r.startTap(address))

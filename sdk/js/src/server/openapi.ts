@@ -1125,7 +1125,7 @@ export interface components {
             position?: string;
             /**
              * Format: double
-             * @description How many seconds a message is stored if its push does not say so; 0 if it is not stored. Nodes before version 0.13.0 omit it.
+             * @description How many seconds a message is stored if its push does not say so; 0 if it is not stored.
              */
             expire?: number;
             /** @description Present if the key seems to have lost the ID of its user in the URL */
