@@ -49,10 +49,20 @@ func AppendID(dst []byte, id int64) []byte {
 
 // ParseID parses an ID in either of its forms: "1797964219429-7236", as FormatID returns it, or the
 // single number 17979642194297236. As in Redis, a number of up to 15 digits means milliseconds with
-// the sequence 0.
+// the sequence 0. ParseID refuses a Unix time in any other unit.
 func ParseID(s string) (int64, error) {
-	if len(s) >= 16 || strings.Contains(s, "-") {
+	if strings.Contains(s, "-") {
 		return ParseWholeID(s)
+	}
+	n, err := parseDigits(s, s)
+	if err != nil {
+		return 0, err
+	}
+	if unit := unitOfTime(n); unit != "" && unit != "milliseconds" {
+		return 0, fmt.Errorf("%d looks like a Unix time in %s; give the time in milliseconds, or an ID such as 1797964219429-7236", n, unit)
+	}
+	if len(s) >= 16 {
+		return nearestDouble(n), nil
 	}
 	return parseParts(s, "0", s)
 }

@@ -130,7 +130,7 @@ func appendObject(dst, payload []byte) ([]byte, error) {
 
 // appendValue appends payload as compact JSON. It removes white space between tokens, and leaves
 // numbers, escapes and repeated members unchanged. If the payload is not a single JSON value, or is
-// nested deeper than 10,000 levels, it is appended as a string. isUTF8 means that payload is known
+// nested deeper than MaxDepth levels, it is appended as a string. isUTF8 means that payload is known
 // to be UTF-8.
 func appendValue(dst, payload []byte, isUTF8 bool) []byte {
 	if !mayBeJSON(payload) {

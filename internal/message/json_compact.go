@@ -1,33 +1,31 @@
 package message
 
-import (
-	"bytes"
-	"encoding/json"
-	"strings"
-)
+import "strings"
 
-// appendCompact appends text without the white space between its tokens, and reports whether text
-// is one JSON value. It has the same result as json.Compact, but is several times faster. It uses
-// no library, because package client imports this package and must have no dependencies.
+// MaxDepth is the deepest nesting of objects and arrays that counts as JSON. A reply adds its own
+// levels around a payload, and a reader that cannot parse the reply loses the other messages in it
+// too. The parsers of PHP and Swift stop at 512 levels, and that of Python before 1,000.
+const MaxDepth = 500
+
+// appendCompact appends text without the white space between its tokens, and reports whether
+// IsJSON(text) is true. It is several times faster than json.Compact. It uses no library, because
+// package client imports this package and must have no dependencies.
 func appendCompact(dst, text []byte) (out []byte, ok bool) {
 	c := compactor{out: dst, text: text}
-	if c.scanValue(maxQuickDepth) && c.at == len(text) {
+	if c.scanValue(MaxDepth) && c.at == len(text) {
 		return append(c.out, text[c.copied:]...), true
 	}
-	buf := bytes.NewBuffer(dst)
-	err := json.Compact(buf, text)
-	return buf.Bytes(), err == nil
+	return dst, false
 }
 
-// IsJSON reports whether text is one JSON value. It has the same result as json.Valid, but is
-// faster.
-func IsJSON(text []byte) bool {
+// IsJSON reports whether text is one JSON value with at most MaxDepth levels.
+func IsJSON(text []byte) bool { return IsJSONWithin(text, MaxDepth) }
+
+// IsJSONWithin is like IsJSON with another limit for the levels of objects and arrays.
+func IsJSONWithin(text []byte, depth int) bool {
 	c := compactor{text: text, onlyChecks: true}
-	return c.scanValue(maxQuickDepth) && c.at == len(text) || json.Valid(text)
+	return c.scanValue(depth) && c.at == len(text)
 }
-
-// maxQuickDepth limits the recursion of a compactor. Deeper values are left to json.Compact.
-const maxQuickDepth = 64
 
 // A compactor checks JSON text (RFC 8259) and removes its white space. Each scan method advances
 // over one element of the grammar, and reports whether that element is valid.

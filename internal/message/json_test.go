@@ -3,6 +3,7 @@ package message_test
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -14,7 +15,7 @@ import (
 
 func TestAppendJSON(t *testing.T) {
 	t.Parallel()
-	deep := strings.Repeat("[", 10000) + strings.Repeat("]", 10000)
+	deep := strings.Repeat("[", message.MaxDepth) + strings.Repeat("]", message.MaxDepth)
 	tests := []struct{ name, payload, msg, old string }{
 		{"an object", `{"a":1}`, `{"a":1}`, `"{\"a\":1}"`},
 		{"white space between tokens", " { \"a\" :\t[ 1 ,\r\n2 ] } \n", `{"a":[1,2]}`, `" { \"a\" :\t[ 1 ,\r\n2 ] } \n"`},
@@ -72,8 +73,8 @@ func wantJSON(t *testing.T, m *message.Message, old, prev bool, want string) {
 
 // checkJSON checks that the output of AppendJSON is valid and agrees with encoding/json.
 func checkJSON(t interface{ Fatalf(string, ...any) }, payload []byte) {
-	if got := message.IsJSON(payload); got != json.Valid(payload) {
-		t.Fatalf("IsJSON(%q) = %v, unlike json.Valid", payload, got)
+	if got := message.IsJSON(payload); got != (json.Valid(payload) && depthOf(payload) <= message.MaxDepth) {
+		t.Fatalf("IsJSON(%.200q) = %v, unlike json.Valid", payload, got)
 	}
 	for _, old := range []bool{false, true} {
 		m := message.Message{ID: 4, Prev: 8, Payload: payload}
@@ -98,7 +99,7 @@ func checkJSON(t interface{ Fatalf(string, ...any) }, payload []byte) {
 // reference is a slow implementation of AppendJSON's payload encoding, based on encoding/json.
 func reference(payload []byte, old bool) string {
 	var buf bytes.Buffer
-	if !old && json.Compact(&buf, payload) == nil {
+	if !old && depthOf(payload) <= message.MaxDepth && json.Compact(&buf, payload) == nil {
 		return string([]rune(buf.String()))
 	}
 	enc := json.NewEncoder(&buf)
@@ -113,6 +114,15 @@ func reference(payload []byte, old bool) string {
 	return strings.ReplaceAll(even, "\x00", `\\`)
 }
 
+// depthOf returns the number of levels of objects and arrays in valid JSON.
+func depthOf(text []byte) (depth int) {
+	d := jsontext.NewDecoder(bytes.NewReader(text), json.DefaultOptionsV1())
+	for _, err := d.ReadToken(); err == nil; _, err = d.ReadToken() {
+		depth = max(depth, d.StackDepth())
+	}
+	return depth
+}
+
 func TestAppendJSONAgreesWithEncodingJSON(t *testing.T) {
 	t.Parallel()
 	pieces := rapid.SampledFrom([]string{
@@ -125,7 +135,7 @@ func TestAppendJSONAgreesWithEncodingJSON(t *testing.T) {
 
 func TestAppendJSONHandlesDeepNesting(t *testing.T) {
 	t.Parallel()
-	for _, depth := range []int{64, 65, 9000, 500_000} {
+	for _, depth := range []int{message.MaxDepth, message.MaxDepth + 1, 9998, 500_000} {
 		checkJSON(t, []byte(strings.Repeat("[ ", depth)+strings.Repeat("]", depth)))
 		checkJSON(t, []byte(strings.Repeat("[", depth)))
 	}
