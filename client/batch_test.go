@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -62,9 +63,11 @@ func TestPushAllSplitsLongLists(t *testing.T) {
 		})
 
 		results, err := p.PushAll(t.Context(), c.pushes)
-		if err != nil {
-			t.Fatalf("%s: %v", c.name, err)
+		var firstErr error
+		for _, r := range results {
+			firstErr = cmp.Or(firstErr, r.Err)
 		}
+		wantError(t, c.name, err, firstErr)
 		outcomes := map[string]int{}
 		for i, r := range results {
 			outcome := r.Key

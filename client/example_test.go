@@ -94,12 +94,18 @@ func ExamplePublisher_Push() {
 func ExamplePublisher_PushAll() {
 	node := startNode("max_message_bytes = 10")
 	defer node.Close()
-	results := must(node.Backend.PushAll(context.Background(), []client.Push{
+	results, err := node.Backend.PushAll(context.Background(), []client.Push{
 		{Key: "alice", Payload: []byte("typing"), Expire: client.LiveOnly},
 		{Key: "bob", Payload: []byte("Shall we have lunch?")},
-	}))
-	fmt.Println(results[0].Err, errors.Is(results[1].Err, client.ErrTooLarge))
-	// Output: <nil> true
+	})
+	fmt.Println("too large:", errors.Is(err, client.ErrTooLarge))
+	for _, result := range results {
+		fmt.Println(result.Key, "pushed:", result.Err == nil)
+	}
+	// Output:
+	// too large: true
+	// alice pushed: true
+	// bob pushed: false
 }
 
 func ExamplePublisher_Messages() {

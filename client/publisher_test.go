@@ -194,8 +194,8 @@ func TestPushAll(t *testing.T) {
 		{Key: "b", Expire: time.Minute},
 		{Key: "b", Payload: []byte("x"), Expire: client.LiveOnly},
 	})
-	if err != nil || len(results) != 3 {
-		t.Fatalf("PushAll = %+v, %v, want three results", results, err)
+	if !errors.Is(err, client.ErrTooLarge) || len(results) != 3 {
+		t.Fatalf("PushAll = %+v, %v, want three results and the first error", results, err)
 	}
 	if want := (client.Result{Key: "a/b", ID: "1-4", Stored: true, Subscribers: 1}); results[0] != want {
 		t.Errorf("first result is %+v, want %+v", results[0], want)
@@ -207,6 +207,15 @@ func TestPushAll(t *testing.T) {
 	}
 	if want := []string{"b too_large", "b skipped"}; !slices.Equal(codes, want) {
 		t.Errorf("results after the first are %q, want %q", codes, want)
+	}
+}
+
+func TestForgetReceiptsFailsIfAServerIsMissing(t *testing.T) {
+	t.Parallel()
+	p := newTestPublisher(t, "", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"deleted":2,"missing":["n2"]}`) })
+	deleted, err := p.ForgetReceipts(t.Context(), "k", "42")
+	if failure, ok := errors.AsType[*client.Error](err); deleted != 2 || !ok || !failure.Unknown() {
+		t.Errorf("ForgetReceipts = %d, %v, want 2 and an unknown outcome", deleted, err)
 	}
 }
 

@@ -114,10 +114,14 @@ func (p *Publisher) RemoveReceipts(ctx context.Context, key, user string) (Remov
 	return do[Removal](ctx, p, op.withQuery(url.Values{"user": {user}}))
 }
 
-// ForgetReceipts is like RemoveReceipts, but returns only the number of removed positions. It does
-// not report the servers that have not answered.
+// ForgetReceipts is like RemoveReceipts, but returns only the number of removed positions. If a
+// server has not answered, the error is an *Error with CodeUnknown.
 func (p *Publisher) ForgetReceipts(ctx context.Context, key, user string) (int, error) {
 	done, err := p.RemoveReceipts(ctx, key, user)
+	if len(done.Missing) > 0 {
+		text := fmt.Sprintf("the servers %q have not confirmed the removal; repeat it when they are back", done.Missing)
+		err = fmt.Errorf("forget receipts of %q: %w", key, &Error{Status: http.StatusOK, Code: CodeUnknown, Message: text})
+	}
 	return done.Deleted, err
 }
 

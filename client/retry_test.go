@@ -258,7 +258,7 @@ func TestFailedPushesOfBatchAreRetried(t *testing.T) {
 		{Key: "c"},
 		{Key: "d"},
 	})
-	if err != nil || len(results) != 7 {
+	if len(results) != 7 || !errors.Is(err, results[3].Err) {
 		t.Fatalf("PushAll = %+v, %v", results, err)
 	}
 	var got []string
@@ -330,11 +330,7 @@ func TestRefusalAfterLostResponseHasUnknownOutcome(t *testing.T) {
 			p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL})
 			var err error
 			if tc.batch {
-				var results []client.Result
-				results, err = p.PushAll(t.Context(), []client.Push{{Key: "k"}})
-				if err == nil {
-					err = results[0].Err
-				}
+				_, err = p.PushAll(t.Context(), []client.Push{{Key: "k"}})
 			} else {
 				_, err = p.Push(t.Context(), "k", nil)
 			}

@@ -59,11 +59,7 @@ func (s *site) callGo(code string) action {
 		case "Push":
 			_, err = p.PushJSON(ctx, "out", args[0])
 		case "PushAll":
-			var results []client.Result
-			results, err = p.PushAll(ctx, slices.Repeat([]client.Push{{Key: "out", Payload: []byte(args[0])}}, len(args)))
-			for _, r := range results {
-				err = cmp.Or(err, r.Err)
-			}
+			_, err = p.PushAll(ctx, slices.Repeat([]client.Push{{Key: "out", Payload: []byte(args[0])}}, len(args)))
 		case "Messages":
 			err = drain(p.Messages(ctx, args[0], client.Range{}))
 		case "State":

@@ -133,7 +133,7 @@ func TestSDKPushAll(t *testing.T) {
 		{Key: "k", Payload: []byte(strings.Repeat("x", 1001))},
 		{Key: "k", Payload: []byte("later")},
 	})
-	if err != nil || len(results) != 5 {
+	if !errors.Is(err, client.ErrTooLarge) || len(results) != 5 {
 		t.Fatalf("PushAll = %v, %v", results, err)
 	}
 	for i, want := range []struct {

@@ -174,13 +174,7 @@ func startRetryingPushers(t *testing.T, key string, admins ...string) *retryingP
 		for n := range 3 {
 			pushes = append(pushes, client.Push{Key: key, Payload: payload(fmt.Sprint("SDK, three: ", n), i)})
 		}
-		results, err := p.PushAll(context.Background(), pushes)
-		for _, result := range results {
-			if result.Err != nil {
-				err = result.Err
-			}
-		}
-		if err != nil {
+		if _, err := p.PushAll(context.Background(), pushes); err != nil {
 			t.Errorf("push of three by SDK: %v", err)
 		}
 	})

@@ -60,7 +60,6 @@ func (p *pusher) push(ctx context.Context, line int) (duplicates int, err error)
 		if result.Duplicate {
 			duplicates++
 		}
-		err = errors.Join(err, result.Err)
 	}
 	if err == nil {
 		p.done.Store(int64(line + 1))
