@@ -14,6 +14,10 @@ import (
 	"gopush/internal/message"
 )
 
+// defaultGroupCount limits the messages that XREADGROUP takes from one key if it has no COUNT. A
+// store cannot deliver a whole backlog within its timeout, and Redis serves nobody else meanwhile.
+const defaultGroupCount = 1000
+
 // xreadgroup implements
 //
 //	XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK]
@@ -24,6 +28,7 @@ func xreadgroup(c *call) {
 		c.error(problem)
 		return
 	}
+	o.count = cmp.Or(o.count, defaultGroupCount)
 	groups, ok := c.groupStore(o.group, o.consumer)
 	if !ok {
 		return

@@ -2,8 +2,8 @@ package command
 
 import (
 	"context"
-	"math"
 	"slices"
+	"time"
 
 	"gopush/internal/message"
 )
@@ -101,35 +101,73 @@ type rangeQuery struct {
 	reverse  bool
 	count    int // maximum number of messages; 0 means no limit
 	maxBytes int
+	// mayEndEarly means that the client asks again for the rest, so that a slow store can give it
+	// fewer messages instead of a timeout.
+	mayEndEarly bool
+}
+
+// rangePageMessages limits the messages of one call to the store, during which pushes may have to
+// wait. Smaller pages would need too many round trips to a distant store.
+const rangePageMessages = 4096
+
+// readPages returns what Keys.Range would return for the given limit, which must be positive.
+func (q rangeQuery) readPages(ctx context.Context, store Keys, limit int) (found []message.Message, err error) {
+	began := time.Now()
+	deadline, hasDeadline := ctx.Deadline()
+	for {
+		pageLimit := min(limit-len(found), rangePageMessages)
+		page, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, pageLimit, q.maxBytes)
+		if err != nil {
+			return nil, err
+		}
+		for i := range page {
+			q.maxBytes -= page[i].Size()
+		}
+		switch {
+		case found == nil:
+			found = page
+		case q.maxBytes < 0: // The store returns the first message of a page even if it is too large.
+			return found, nil
+		default:
+			found = append(found, page...)
+		}
+
+		isFull := len(found) == limit || q.maxBytes <= 0
+		if len(page) < pageLimit || isFull || !q.advancePast(page[len(page)-1].ID) {
+			return found, nil
+		}
+		if q.mayEndEarly && hasDeadline && time.Since(began) > time.Until(deadline) {
+			return found, nil
+		}
+	}
+}
+
+// advancePast removes the IDs up to last from the range, in the direction of the query. It returns
+// false instead if no ID would remain.
+func (q *rangeQuery) advancePast(last int64) bool {
+	switch {
+	case q.reverse && last > q.from:
+		q.to = last - 1
+	case !q.reverse && last < q.to:
+		q.from = last + 1
+	default:
+		return false
+	}
+	return true
 }
 
 // read returns the requested messages, or an error if they do not fit into one reply.
-func (q *rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, error) {
-	messages, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, limitCount(q.count, maxEntries(q.maxBytes)), q.maxBytes)
-	if n := len(messages); err == nil && n > 0 && (q.count == 0 || n < q.count) {
-		var more bool
-		more, err = q.hasMore(ctx, store, messages[n-1].ID)
-		if more {
-			err = tooLargeError(q.maxBytes)
-		}
+func (q rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, error) {
+	messages, err := q.readPages(ctx, store, limitCount(q.count, maxEntries(q.maxBytes)))
+	n := len(messages)
+	if err != nil || n == 0 || n == q.count || !q.advancePast(messages[n-1].ID) {
+		return messages, err
+	}
+	rest, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, 1, 1)
+	if len(rest) > 0 {
+		return nil, tooLargeError(q.maxBytes)
 	}
 	return messages, err
-}
-
-// hasMore reports whether the range has more messages beyond the given message ID, in the direction
-// of the query.
-func (q *rangeQuery) hasMore(ctx context.Context, store Keys, last int64) (bool, error) {
-	from, to := q.from, q.to
-	switch {
-	case last == math.MaxInt64, q.reverse && last <= from, !q.reverse && last >= to:
-		return false, nil
-	case q.reverse:
-		to = last - 1
-	default:
-		from = last + 1
-	}
-	messages, err := store.Range(ctx, q.key, from, to, q.reverse, 1, 1)
-	return len(messages) > 0, err
 }
 
 // xlen is XLEN key.

@@ -217,7 +217,8 @@ func (l *streamRead) read(ctx context.Context, p *streamPosition, at *int64, cou
 		if after == math.MaxInt64 {
 			return nil, nil
 		}
-		return l.store.Range(ctx, p.key, after+1, math.MaxInt64, false, count, maxBytes)
+		q := rangeQuery{key: p.key, from: after + 1, to: math.MaxInt64, maxBytes: maxBytes, mayEndEarly: true}
+		return q.readPages(ctx, l.store, count)
 	case at == nil:
 		return nil, nil
 	}
