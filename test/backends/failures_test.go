@@ -45,6 +45,7 @@ type failureCase struct {
 func failureCases() []failureCase {
 	large := strings.Repeat("x", 2000)
 	three, oneTooLarge := []string{"a", "b", "c"}, []string{"a", large, "c"}
+	wrongKey := respond(401, `{"error":{"code":"api_key_wrong","message":"no"}}`)
 	unavailable := respond(503, `{"error":{"code":"unavailable","message":"no"}}`)
 	return []failureCase{
 		{name: "no failure", call: "push", want: "ok", stored: 1},
@@ -70,6 +71,8 @@ func failureCases() []failureCase {
 		{name: "only lost responses", call: "batch", payloads: three, proxy: []reply{lose}, want: "unknown: unknown unknown unknown", stored: 3},
 		{name: "only lost responses", call: "ban", proxy: []reply{lose}, want: "unknown"},
 		{name: "a lost response and a refused message", call: "batch", payloads: oneTooLarge[:2], proxy: []reply{lose, forward}, retries: true, want: "too_large: ok too_large", stored: 1},
+		{name: "a lost response and a replaced API key", call: "push", proxy: []reply{lose, wrongKey}, retries: true, want: "unknown", stored: 1},
+		{name: "a lost response and a proxy without a route", call: "push", proxy: []reply{lose, respond(404, "not found")}, retries: true, want: "unknown", stored: 1},
 
 		{name: "a wrong API key", call: "push", apiKey: "wrong", want: "api_key_wrong"},
 		{name: "a wrong API key", call: "batch", apiKey: "wrong", want: "api_key_wrong: api_key_wrong"},

@@ -84,9 +84,9 @@ export function isTemporary(error: GopushError): boolean {
 
 /**
  * Returns the error to report after two attempts of one request. If the earlier attempt may have
- * been applied, a temporary failure of the later one does not prove that nothing was done.
+ * been applied, only a refusal of the request's content proves that nothing was done.
  */
 export function combine(earlier: GopushError | undefined, later: GopushError): GopushError {
-  const provesNothing = isTemporary(later) || later.code === "skipped";
+  const provesNothing = isTemporary(later) || /^(skipped|bad_response|api_key_)/.test(later.code);
   return earlier?.code === "unknown" && provesNothing ? earlier : later;
 }

@@ -90,10 +90,11 @@ def is_temporary(error: GopushError) -> bool:
 def combine(earlier: GopushError | None, later: GopushError) -> GopushError:
     """Return the error to report after two attempts of one request.
 
-    If the earlier attempt may have been applied, a temporary failure of the later attempt does not
-    prove that nothing was done.
+    If the earlier attempt may have been applied, only a refusal of the request's content proves
+    that nothing was done.
     """
-    proves_nothing = is_temporary(later) or later.code == "skipped"
+    was_not_examined = later.code.startswith(("skipped", "bad_response", "api_key_"))
+    proves_nothing = is_temporary(later) or was_not_examined
     if earlier and earlier.code == "unknown" and proves_nothing:
         return earlier
     return later
