@@ -36,6 +36,14 @@ type PublisherConfig struct {
 	// HTTPClient sends the requests. It should not follow redirects. The default is a client
 	// without a timeout, whose requests are limited by the context of each call.
 	HTTPClient *http.Client
+	// Share says whether concurrent calls of Push share requests, which makes them several times as
+	// fast. Each call keeps its own result, but a shared request has none of the values of the
+	// callers' contexts, such as a trace or credentials. The default is therefore true only if
+	// HTTPClient is nil.
+	//
+	// A call whose deadline or TryTimeout is less than about 10 s away never shares, because a
+	// neighbor can delay it for that long while a node fails.
+	Share *bool
 
 	// RetryFor is how long a failed push of a stored message is retried, unless its context ends
 	// first. Zero means 30 s. If RetryFor is negative, each push is sent once, and has an
@@ -83,6 +91,7 @@ type Publisher struct {
 	apiKey    string
 	jwtSecret string
 	http      *http.Client
+	sharer    *sharer
 
 	// If retryFor is negative, there are no retries, and attempts have no timeout.
 	retryFor, tryTimeout time.Duration
@@ -106,6 +115,9 @@ func NewPublisher(cfg PublisherConfig) (*Publisher, error) {
 			return nil, err
 		}
 		p.bases = append(p.bases, base)
+	}
+	if share := cmp.Or(cfg.Share, new(cfg.HTTPClient == nil)); *share {
+		p.sharer = new(sharer)
 	}
 	if p.http == nil {
 		p.http = newHTTPClient(cfg.TLS, cmp.Or(max(cfg.TryTimeout, 0), defaultTryTimeout))

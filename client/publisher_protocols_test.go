@@ -23,7 +23,8 @@ func startWithProtocols(t *testing.T, server *httptest.Server, protocols ...stri
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	roots := server.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
-	return client.PublisherConfig{Addr: server.URL, TLS: &tls.Config{RootCAs: roots}}
+	// The tests count requests, so each push needs its own.
+	return client.PublisherConfig{Addr: server.URL, TLS: &tls.Config{RootCAs: roots}, Share: new(false)}
 }
 
 // burstHandler answers only when the given number of requests has arrived. It counts those that use

@@ -69,7 +69,9 @@ func (t *splitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 	response, err := transport.RoundTrip(r)
-	if err != nil && errors.Is(r.Context().Err(), context.DeadlineExceeded) {
+	// A shared request has no deadline of its own, but is cancelled with the error of its last caller.
+	hasTimedOut := errors.Is(r.Context().Err(), context.DeadlineExceeded) || errors.Is(context.Cause(r.Context()), context.DeadlineExceeded)
+	if err != nil && hasTimedOut {
 		// If a firewall has silently dropped this connection, it has probably dropped the idle ones
 		// too, and each retry would wait for another of them.
 		t.CloseIdleConnections()
