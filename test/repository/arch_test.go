@@ -69,6 +69,9 @@ var mayImport = map[string]string{
 	"test":   "bench/measure client cluster/ring testkit cli",
 	"bench":  "cli cluster/ring config wire",
 
+	// This benchmark measures the Go SDK.
+	"bench/sdks": "client",
+
 	// The simulation runs nodes inside its own process.
 	"test/simulation":          "config feature/events node store",
 	"test/simulation/database": "store",
