@@ -28,6 +28,26 @@ func TestSubscribeMarkersOpenNoPersonalKey(t *testing.T) {
 	}
 }
 
+func TestOnlyItsUserPublishesToAPersonalKeyOfUsers(t *testing.T) {
+	t.Parallel()
+	a := newAccess(false,
+		namespace.Namespace{Prefix: "position:", IsPersonal: new(true), Publish: namespace.Users},
+		namespace.Namespace{Prefix: "notes:", IsPersonal: new(true), Publish: namespace.Token},
+		namespace.Namespace{Prefix: "team:", Subscribe: namespace.Users, Publish: namespace.Users},
+		namespace.Namespace{Prefix: "me:", Publish: namespace.Users},
+	)
+	a.PersonalPrefix = "me:#"
+	for _, key := range []string{"position:17#ann", "me:#ann"} {
+		expectVerdict(t, a, auth.Query{Action: auth.Publish, Key: key, User: "ann", Proof: message.IdentityProof}, auth.Allowed)
+		expectVerdict(t, a, auth.Query{Action: auth.Publish, Key: key, User: "bob", Proof: message.TokenProof}, auth.Denied)
+		expectVerdict(t, a, auth.Query{Action: auth.Publish, Key: key, Proof: message.TokenProof}, auth.Denied)
+		expectVerdict(t, a, auth.Query{Action: auth.Subscribe, Key: key, User: "bob", Proof: message.TokenProof}, auth.Allowed)
+	}
+	for _, key := range []string{"notes:17#ann", "team:7#ann"} {
+		expectVerdict(t, a, auth.Query{Action: auth.Publish, Key: key, User: "bob", Proof: message.TokenProof}, auth.Allowed)
+	}
+}
+
 // mixedOwners returns rules with the setting personal and with each other way to name an owner.
 func mixedOwners(more ...namespace.Namespace) *auth.Access {
 	a := newAccess(false, append([]namespace.Namespace{
