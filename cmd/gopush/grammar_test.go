@@ -45,7 +45,7 @@ func TestACommandReadsTheLocalConfigOnce(t *testing.T) {
 	if err := os.WriteFile(localConfig, []byte(`admin = ["127.0.0.1:7001"]`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	line, local, _ := commandLine{"push", "k", "1"}.withLocalConfig()
+	line, local, _, _ := commandLine{"push", "k", "1"}.withLocalConfig()
 	if err := os.Remove(localConfig); err != nil {
 		t.Fatal(err)
 	}
