@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"gopush/internal/access/jwtkey"
@@ -55,7 +56,10 @@ func (c *Config) visitWeaknesses(visit func(name string, w weakness)) {
 
 // findWeakness reports whether others can know or guess the secret of the named setting, and why.
 func findWeakness(name, secret string) (_ weakness, isWeak bool) {
-	const replace = "replace it with the output of openssl rand -hex 32"
+	const (
+		isSample = "the secret is public, because it is the placeholder of a sample"
+		replace  = "replace it with the output of openssl rand -hex 32"
+	)
 	switch {
 	case secret == "":
 		return weakness{}, false
@@ -66,8 +70,10 @@ func findWeakness(name, secret string) (_ weakness, isWeak bool) {
 		return weakness{"it contains a key in PEM, so anybody who knows that key can sign tokens", "put a public key into " + section + ".public_key instead"}, true
 	case len(secret) < minSecretBytes(name):
 		return weakness{fmt.Sprintf("the secret has fewer than %d bytes, so it can be guessed", minSecretBytes(name)), replace}, true
-	case minSecretBytes(name) > 0 && placeholder.MatchString(secret):
-		return weakness{"the secret is public, because it is the placeholder of a sample", replace}, true
+	case strings.HasPrefix(name, "cluster.") && isChosenHere(name) && isPlaceholder(secret):
+		return weakness{isSample, rotationAdvice(name)}, true
+	case isChosenHere(name) && isPlaceholder(secret):
+		return weakness{isSample, replace}, true
 	}
 	return weakness{}, false
 }
@@ -97,9 +103,30 @@ func rotationAdvice(name string) string {
 	return "write a new random secret itself, here and in each program that uses it"
 }
 
-// placeholder matches the texts with which samples ask for a secret, such as "change-me",
-// "your-256-bit-secret" and "Set JWT_SECRET in .env". Some platforms fill in a variable with them.
-var placeholder = regexp.MustCompile(`(?i)^((change|replace)[ _-]?(me|this)|(create|generate|set|put|enter|insert|your)([ _-][a-z\d.]+){2})`)
+// isChosenHere reports whether the operator chooses the named secret for gopush. Refusing the
+// password of another server, such as Redis, would not protect that server.
+func isChosenHere(name string) bool {
+	return minSecretBytes(name) > 0 || slices.Contains([]string{"cluster.secret", "cluster.old_secret", "hooks.secret"}, name)
+}
+
+// isPlaceholder reports whether secret comes from a sample. Some platforms fill in a variable with
+// such a text.
+func isPlaceholder(secret string) bool {
+	secret = unquote(charset.Trim(secret))
+	return instruction.MatchString(secret) || changeMe.MatchString(secret) || inBrackets.MatchString(secret) || ownSample.MatchString(secret)
+}
+
+// A random secret is very unlikely to match one of these patterns.
+var (
+	// "your-256-bit-secret", "Set JWT_SECRET in .env"
+	instruction = regexp.MustCompile(`(?i)^(create|generate|set|put|enter|insert|your)([ _-][a-z\d.]+){2}`)
+	// "dev-secret-change-me", "pleaseChangeThis", "changeit", "replace_in_production"
+	changeMe = regexp.MustCompile(`(?i)(change|replace)[ _.-]*(me|this|it|(in|for|before)[ _.-]*prod)`)
+	// "<YOUR_JWT_SECRET_HERE>"
+	inBrackets = regexp.MustCompile(`^<[\pL\d_ ,.:/'()-]+>$`)
+	// The secrets in our manual and samples; see TestSecretsOfSamplesAreRefused.
+	ownSample = regexp.MustCompile(`^((JWT_)?SECRET|a long secret|the previous secret)$`)
+)
 
 // These patterns match the references that shells, platforms, templates and secret managers
 // replace. A random secret may contain any character, so the less distinct forms count only if they

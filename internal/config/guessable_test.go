@@ -1,8 +1,16 @@
 package config_test
 
 import (
+	"encoding/base32"
+	"encoding/base64"
+	"encoding/hex"
 	"fmt"
+	"io/fs"
+	"math/rand/v2"
 	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,6 +46,8 @@ func TestGuessableSecretsAreRefusedUnlessAllowed(t *testing.T) {
 		causes[fmt.Sprintf(form, "${SOME_LONG_NAME_2}")] = "does not replace"
 		causes[fmt.Sprintf(form, "create the secrets in .env")] = "placeholder"
 	}
+	causes["GOPUSH_HOOKS_SECRET=changeme"] = "placeholder"
+	causes["GOPUSH_CLUSTER_SECRET=<the secret of the cluster>"] = "move this text to cluster.old_secret"
 	for variable, cause := range causes {
 		_, err := config.Load(nil, []string{variable})
 		if got := fmt.Sprint(err); !strings.Contains(got, cause) || !strings.Contains(got, "allow_short_secrets = true") {
@@ -58,6 +68,80 @@ func TestOrdinarySecretsAreAccepted(t *testing.T) {
 		c, err := config.Load(nil, []string{fmt.Sprintf(secretForms[0], secret), fmt.Sprintf(secretForms[3], secret), fmt.Sprintf(secretForms[5], secret)})
 		if warnings := c.AccessWarnings(); err != nil || len(warnings) > 0 {
 			t.Errorf("%q gives %v and the warnings %v, want neither", secret, err, warnings)
+		}
+	}
+}
+
+func TestRandomSecretsAreAcceptedInEveryEncoding(t *testing.T) {
+	t.Parallel()
+	random := rand.NewChaCha8([32]byte{1})
+	var keys []string
+	for i := range 500 {
+		secret := make([]byte, 24)
+		_, _ = random.Read(secret)
+		for j, text := range []string{
+			hex.EncodeToString(secret), base32.StdEncoding.EncodeToString(secret),
+			base64.StdEncoding.EncodeToString(secret), base64.URLEncoding.EncodeToString(secret),
+		} {
+			keys = append(keys, fmt.Sprintf("key-%d-%d:%s", i, j, text))
+		}
+	}
+	if _, err := config.Load([]string{"--api-keys", strings.Join(keys, ",")}, nil); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestPasswordsOfOtherServersMayBePlaceholders(t *testing.T) {
+	t.Parallel()
+	if _, err := config.Load([]string{"--store=redis", "--redis.address=127.0.0.1:6379", "--redis.password=changeme"}, nil); err != nil {
+		t.Error(err)
+	}
+}
+
+// printedSecret matches a secret that a sample gives in TOML, JSON, a variable or a flag.
+var printedSecret = regexp.MustCompile(
+	`(?:\b(?:hmac_|old_)?secret"? *[=:] *"([^"…\n]+)"|(?:_SECRET=|--[\w.-]*secret[ =]|(?:API_KEYS\w*=|--api-keys[\w-]* |api_keys\w* *= *\[?")\w+:)([\w<>-]+))`)
+
+func TestSecretsOfSamplesAreRefused(t *testing.T) {
+	t.Parallel()
+	found := map[string]string{}
+	collect := func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.Name() == "node_modules":
+			return fs.SkipDir
+		case entry.IsDir() || slices.Contains([]string{".go", ".js", ".png"}, filepath.Ext(path)):
+			return nil // The programs of the examples generate their secrets.
+		}
+		text, err := os.ReadFile(path)
+		for _, match := range printedSecret.FindAllSubmatch(text, -1) {
+			found[string(match[1])+string(match[2])] = path
+		}
+		return err
+	}
+	for _, root := range []string{"README.md", "docs", "examples", "packaging"} {
+		if err := filepath.WalkDir("../../"+root, collect); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if found["the previous secret"] == "" || found["SECRET"] == "" {
+		t.Fatalf("the test has found only %v", found)
+	}
+
+	for _, usual := range []string{
+		"<YOUR_JWT_SECRET_HERE>", "<a long, random secret>", "dev-secret-change-me", "pleaseChangeThisSecret",
+		"SECRET_KEY_CHANGE_ME", "super.secret.changeit", "dev-secret-change-in-production",
+	} {
+		found[usual] = "many a sample"
+	}
+
+	c := config.Default()
+	for secret, path := range found {
+		c.JWTSecret, c.HookSecret = config.Secret(secret), config.Secret(secret)
+		c.APIKeys = []config.APIKey{{Name: "web", Secret: secret}}
+		if mistakes := c.Validate(); len(mistakes) != 3 {
+			t.Errorf("%s has the secret %q, which three settings must refuse, but got %v", path, secret, mistakes)
 		}
 	}
 }

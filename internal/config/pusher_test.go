@@ -10,7 +10,7 @@ import (
 	"gopush/internal/feature/events"
 )
 
-const pusherTOML = "[[pusher]]\nid = \"1\"\nkey = \"app-key\"\nsecret = \"a long secret\"\n"
+const pusherTOML = "[[pusher]]\nid = \"1\"\nkey = \"app-key\"\nsecret = \"an own long secret\"\n"
 
 func TestPusherAppsAreTheSameInTheFileAndTheVariable(t *testing.T) {
 	t.Parallel()
@@ -18,13 +18,13 @@ func TestPusherAppsAreTheSameInTheFileAndTheVariable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const list = `[{"id":1,"key":"app-key","secret":"a long secret","client_events":true,"resume":"1h","webhook_url":"https://a:hidden@example.com/p"}]`
+	const list = `[{"id":1,"key":"app-key","secret":"an own long secret","client_events":true,"resume":"1h","webhook_url":"https://a:hidden@example.com/p"}]`
 	variable, err := config.Load(nil, []string{"GOPUSH_PUSHER=" + list})
 	if err != nil || !reflect.DeepEqual(file.Pusher, variable.Pusher) || file.Pusher[0].KeyPrefix() != "pusher:1:" || len(file.Warnings()) > 0 {
 		t.Errorf("the file gives %v with the warnings %v, and the variable %v, %v", file.Map()["pusher"], file.Warnings(), variable.Map()["pusher"], err)
 	}
 	printed := fmt.Sprint(file.Map()["pusher"]) + file.TOML()
-	if strings.Contains(printed, "hidden") || strings.Contains(printed, `= "a long secret"`) || strings.Contains(printed, "secret:a long") {
+	if strings.Contains(printed, "hidden") || strings.Contains(printed, `= "an own long secret"`) || strings.Contains(printed, "secret:a long") {
 		t.Errorf("the printed settings reveal a secret:\n%s", printed)
 	}
 }
@@ -43,16 +43,16 @@ func TestPusherMistakesAreExplained(t *testing.T) {
 		pusherTOML + "resume_from_id = true":                     "also set resume",
 		pusherTOML + "webhook_url = 'example.com'":               "must be https://",
 		pusherTOML + "secret_file = 'x'":                         "leave one out",
-		pusherTOML + "app_secret = 'a long secret'":              "gopush.toml:5): a Pusher app has no such setting; did you mean secret?",
+		pusherTOML + "app_secret = 'an own long secret'":         "gopush.toml:5): a Pusher app has no such setting; did you mean secret?",
 		pusherTOML + "auth = 'token'":                            "above the first [[pusher]]",
-		pusherTOML + "old_secret = ['a long secret']":            "must be text in quotes",
+		pusherTOML + "old_secret = ['an own long secret']":       "must be text in quotes",
 		strings.Replace(pusherTOML, `"1"`, `"1:2"`, 1):           "1 to 64 letters",
 		strings.Replace(pusherTOML, "[[pusher]]", "[pusher]", 1): "two pairs of brackets",
-		second:                              "use the app key",
-		"[[pusher]]\nid = 1\nkey = 'k'":     "set secret or secret_file",
-		"pusher = '{secret=a long secret}'": "a list of Pusher apps in JSON",
+		second:                                   "use the app key",
+		"[[pusher]]\nid = 1\nkey = 'k'":          "set secret or secret_file",
+		"pusher = '{secret=an own long secret}'": "a list of Pusher apps in JSON",
 	} {
-		if _, err := loadNamespaces(t, file); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "a long secret") {
+		if _, err := loadNamespaces(t, file); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "an own long secret") {
 			t.Errorf("the file\n%s\ngets %v, want %q and no secret", file, err, want)
 		}
 	}
