@@ -82,7 +82,13 @@ func TestPushLines(t *testing.T) {
 			in: "{\r\n  \"a\": 1\r\n}\r\n", accepted: "{|  \"a\": 1|}", calls: 1,
 			warnings: "gopush: warning: each line is a message, and the first one begins a JSON document; to push it as one, make it a line: jq -c . FILE\n",
 		},
-		"UTF-8 with a mark": {in: "\ufeffé\r\n\r\n", accepted: "é|", calls: 1},
+		"UTF-8 with a mark":       {in: "\ufeffé\r\n\r\n", accepted: "é|", calls: 1},
+		"joined files with marks": {in: "\ufeff{}\r\n\ufeff[]\r\n", accepted: "{}|[]", calls: 1},
+		"the end of a file in UTF-16, which has no mark": {
+			in: "\x00a\x00\r\x00\n\x00", failed: 2,
+			warnings: "gopush: line 1: " + errHasNUL.Error() + "\ngopush: line 2: " + errHasNUL.Error() + "\n",
+			fail:     "2 lines refused",
+		},
 		"invalid UTF-8 is reported, and the other lines are pushed": {
 			in: "a\nb\xfcro\n\xff\nb\n", accepted: "a|b", calls: 1, failed: 2,
 			warnings: "gopush: line 2: " + errNotUTF8.Error() + "\ngopush: line 3: " + errNotUTF8.Error() + "\n",

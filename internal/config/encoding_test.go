@@ -145,3 +145,17 @@ func TestClusterSecretIsNormalized(t *testing.T) {
 		t.Errorf("with an old secret: secret %+q, old %+q, %v", string(c.ClusterSecret), string(c.ClusterOldSecret), err)
 	}
 }
+
+func TestFilesInUTF16WithoutAMarkGetTheirCause(t *testing.T) {
+	t.Parallel()
+	for flag, text := range map[string]string{
+		"--config":               "node = 'a'\r\n",
+		"--api-keys-file":        "web:0123456789abcdef\r\n",
+		"--jwt.hmac-secret-file": "0123456789abcdef\r\n",
+	} {
+		file := writeFile(t, "file", strings.Join(strings.Split(text, ""), "\x00")+"\x00")
+		if _, err := config.Load([]string{flag, file}, nil); err == nil || !strings.Contains(err.Error(), "UTF-16 without a byte-order mark") {
+			t.Errorf("%s gives %v, want the cause", flag, err)
+		}
+	}
+}

@@ -98,6 +98,9 @@ func readSecretFile(file string) (raw, text Secret, err error) {
 	if line == "" {
 		return "", "", fmt.Errorf("%s must hold one line, the secret", file)
 	}
+	if strings.ContainsAny(line, "\r\n") && strings.ContainsRune(line, 0) {
+		return "", "", fmt.Errorf("%s must hold one line, the secret; %s", file, charset.HasNUL)
+	}
 	if strings.ContainsAny(line, "\r\n") {
 		return "", "", fmt.Errorf("%s must hold one line, the secret; if openssl has wrapped a long secret, join its lines", file)
 	}

@@ -8,6 +8,9 @@ import (
 	"unicode/utf8"
 )
 
+// HasNUL describes a text with NUL characters, and says what to do.
+const HasNUL = "it has NUL characters, as UTF-16 without a byte-order mark does; save the text as UTF-8"
+
 // CheckVisible returns an error if s contains an invisible character: a control character, white
 // space other than the space, a byte-order mark or a zero-width character. It also refuses U+FFFD,
 // which other programs substitute for bytes that they cannot decode. The error names the character,
@@ -18,6 +21,9 @@ func CheckVisible(s string) error {
 	}
 	if strings.ContainsRune(s, utf8.RuneError) {
 		return errors.New("it has U+FFFD, in place of what was not UTF-8; type it anew")
+	}
+	if strings.ContainsRune(s, 0) {
+		return errors.New(HasNUL)
 	}
 	var before rune
 	for _, r := range s {
