@@ -173,5 +173,5 @@ func (g *Gateway) CheckOrigin(r *http.Request) error {
 		return nil
 	}
 	g.LogRefusedOrigin(r)
-	return errOrigin
+	return refuseOrigin(r)
 }

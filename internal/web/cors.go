@@ -41,7 +41,7 @@ func (l *listener) handleCORS(rt *pathEntry, w http.ResponseWriter, r *http.Requ
 		if l.cfg.OnOriginRefused != nil {
 			l.cfg.OnOriginRefused(r)
 		}
-		l.sendError(w, r, errPublicOrigin)
+		l.sendError(w, r, refuseOrigin(origin, "allowed_origins"))
 	case preflight:
 		h.Set("Access-Control-Allow-Methods", strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", "))
 		h.Set("Access-Control-Allow-Headers", r.Header.Get("Access-Control-Request-Headers"))

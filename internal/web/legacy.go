@@ -107,8 +107,10 @@ func (l *legacyAPI) parseCallback(r *http.Request) (string, error) {
 	case name == "":
 	case len(name) > maxCallbackLength || !callbackName.MatchString(name):
 		return "", BadParameter("%s is the name of a function, of at most %d characters", l.callbackParam, maxCallbackLength)
-	case !l.mayReadResponse(r):
-		return "", errPublicOrigin
+	default:
+		if err := l.checkReadingPage(r); err != nil {
+			return "", err
+		}
 	}
 	return name, nil
 }
