@@ -56,6 +56,7 @@ type monitor struct {
 	pusher   *pusher.Webhooks
 	crowd    *sse.Crowd
 
+	strangers   *strangers
 	checkLimits func() error
 	droppedLog  *atomic.Int64 // counts the lines that the log has lost
 }
@@ -84,6 +85,7 @@ func (n *features) newMonitor(webhooks *pusher.Webhooks, erasure *erasure.Servic
 		hooks:       n.access.hooks,
 		pusher:      webhooks,
 		crowd:       crowd,
+		strangers:   n.access.strangers,
 		checkLimits: n.checkLimits,
 		droppedLog:  cmp.Or(n.program.DroppedLogLines, new(atomic.Int64)),
 	}
@@ -139,7 +141,7 @@ func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report())
 
 // Risks implements admin.Monitor.
 func (m *monitor) Risks() []health.Problem {
-	problems := slices.Concat(m.jwt.risks(), m.settings.loopbackRisks(), m.storage.damageProblems(), m.storage.lossRisks(m.started))
+	problems := slices.Concat(m.jwt.risks(), m.settings.loopbackRisks(), m.strangers.risks(), m.storage.damageProblems(), m.storage.lossRisks(m.started))
 	if pending := m.settings.pending.Load(); pending != nil {
 		problems = append(problems, *pending)
 	}

@@ -135,7 +135,7 @@ func TestOpenNodeRefusesForwardedStrangers(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := testkit.StartNode(t, "--store=memory", "--jwt.hmac-secret", secret, "--legacy-history=open",
+			n := testkit.StartNode(t, "--store=memory", "--auth=none", "--jwt.hmac-secret", secret, "--legacy-history=open",
 				"--trusted-proxies="+tt.trusted, fmt.Sprint("--public-without-auth=", tt.isOpen))
 			n.Push("k", `"`+storedText+`"`, "?expire=60")
 			headers := strings.FieldsFunc(tt.httpHeader, func(rune) bool { return false })
@@ -156,10 +156,29 @@ func TestOpenNodeRefusesForwardedStrangers(t *testing.T) {
 	}
 }
 
+func TestOperatorLearnsThatAnOpenNodeRefusesForwardedClients(t *testing.T) {
+	t.Parallel()
+	for _, r := range readings {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			n := testkit.StartNode(t, "--store=memory", "--trusted-proxies=127.0.0.1/32", "--public-without-auth=false")
+			p := n.DialPublic()
+			p.Send("PROXY TCP4 203.0.113.7 127.0.0.1 1000 6969\r\n")
+			r.read(p, nil, "")
+			p.Close()
+
+			n.AwaitLog("the node refuses forwarded clients")
+			testkit.Eventually(t, "the status reports the cause", func() bool {
+				return strings.Contains(string(testkit.DoHTTP(t, "GET", "http://"+n.Admin[0]+"/v1/status", "").Body), "refuses the clients that a proxy forwards without a token")
+			})
+		})
+	}
+}
+
 func TestOpenNodeKeepsForwardedUsersOutOfEachOthersKeys(t *testing.T) {
 	t.Parallel()
 	const secret = "0123456789abcdef0123456789abcdef"
-	n := testkit.StartNode(t, "--store=memory", "--jwt.hmac-secret", secret)
+	n := testkit.StartNode(t, "--store=memory", "--auth=none", "--jwt.hmac-secret", secret)
 	sign := func(claims jwt.MapClaims) string {
 		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret))
 		return token

@@ -27,12 +27,15 @@ var (
 	ErrOtherKey    = withDetail(message.ErrToken, "it is for another key")
 	ErrNotListed   = withDetail(ErrOtherKey, "its claim channels or subs does not list this key")
 	ErrNoPresence  = withDetail(ErrKind, "the presence of this key needs a subscription token, with the claim channel; the claim channels is not enough")
-	ErrNoUser      = withDetail(message.ErrToken, "it names no user, and jwt.require_user is set")
+	ErrNoUser      = withDetail(message.ErrToken, "it names no user, and jwt.require_user is set; %s", UserClaimAdvice)
 	ErrOtherClient = withDetail(message.ErrToken, "its claim client names another connection")
 	ErrOtherUser   = message.ErrOtherUser
 	ErrOtherOwner  = withDetail(message.ErrToken, "the key belongs to another user than the token")
 	ErrRevoked     = withDetail(message.ErrToken, "the tokens of its user were revoked")
 )
+
+// UserClaimAdvice is the advice for a JWT that has no user.
+const UserClaimAdvice = "if another claim than sub has the user, set jwt.user_claim"
 
 // ErrNotAllowed means that the key is closed to the client, whatever token for the key it sends.
 var ErrNotAllowed = withDetail(message.ErrToken, "the key's namespace or the setting rules does not allow it")

@@ -32,6 +32,7 @@ import (
 	"gopush/internal/access/hooks"
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
+	"gopush/internal/namespace"
 )
 
 // ErrAsk means that a hook must decide about a request: the publish hook for grant.Publish, and
@@ -41,8 +42,8 @@ var ErrAsk = fmt.Errorf("%w", auth.ErrNotAllowed)
 // ErrVisitor refuses grant.SharedGroups to a client that may otherwise read the key.
 var ErrVisitor = fmt.Errorf("%w: consumer groups need a token with a user, or a registered token", message.ErrToken)
 
-// Authority implements grant.Issuer. All fields are required, and must not change once it is in
-// use. It is safe for concurrent use, and only the methods with a context block.
+// Authority implements grant.Issuer. All fields but OnStranger are required, and must not change
+// once it is in use. It is safe for concurrent use, and only the methods with a context block.
 type Authority struct {
 	Access   func() *auth.Access // returns the current access rules
 	JWT      *auth.JWT
@@ -50,6 +51,8 @@ type Authority struct {
 	Removals *grant.Removals
 	// IsBanned reports whether a ban applies to a credential with the given Unix time of issue.
 	IsBanned func(user string, issuedAt int64) bool
+	// OnStranger is called when Grant returns grant.ErrForwarded. It must not block.
+	OnStranger func()
 }
 
 // Stamp implements grant.Issuer.
@@ -81,13 +84,30 @@ func (a *Authority) Grant(r grant.Request) (_ grant.Grant, err error) {
 	case verdict == auth.AskBackend:
 		return grant.Grant{}, ErrAsk
 	case verdict != auth.Allowed:
-		return grant.Grant{}, a.Access().Refusal(r.Key, verdict)
+		return grant.Grant{}, a.Refusal(r, verdict)
 	case a.isStranger(&r):
+		if a.OnStranger != nil {
+			a.OnStranger()
+		}
 		return grant.Grant{}, grant.ErrForwarded
 	case r.Need&grant.Resume != 0 && !a.MayResume(r):
 		return grant.Grant{}, auth.ErrResume
 	}
 	return grant.New(a, r), nil
+}
+
+// Refusal returns the error for r, which the verdict v refuses.
+func (a *Authority) Refusal(r grant.Request, v auth.Verdict) error {
+	access := a.Access()
+	err := access.Refusal(r.Key, v)
+
+	// Some frameworks put the user into another claim. Such a token is valid, but anonymous.
+	hasAnonymousJWT := (r.Signer != 0 || r.Credential.Signer != 0) && r.EntitledUser() == ""
+	needsUser := access.ReservedFor(r.Key) != nil || access.Class(queryOf(&r, auth.Subscribe)) == namespace.Users
+	if hasAnonymousJWT && needsUser {
+		return fmt.Errorf("%w: the key is for users, but the JWT has no user; %s", err, auth.UserClaimAdvice)
+	}
+	return err
 }
 
 // isStranger reports whether r comes through a proxy and has no credential, although the node is
