@@ -35,6 +35,11 @@ func TestPackages(t *testing.T) {
 
 	t.Run("deb", func(t *testing.T) { t.Parallel(); testDeb(t, globOne(t, dir, "*.deb")) })
 	t.Run("deb after an installation by hand", func(t *testing.T) { t.Parallel(); testDebOverManualInstall(t, globOne(t, dir, "*.deb")) })
+	t.Run("auth", func(t *testing.T) {
+		t.Parallel()
+		testAuthOfPackages(t, globOne(t, dir, "*.deb"), globOne(t, dir, "*.rpm"))
+	})
+	t.Run("manual", func(t *testing.T) { t.Parallel(); testManualAfterDeb(t, globOne(t, dir, "*.deb")) })
 	t.Run("rpm", func(t *testing.T) { t.Parallel(); testRPM(t, globOne(t, dir, "*.rpm")) })
 	t.Run("container", func(t *testing.T) { t.Parallel(); testContainer(t, filepath.Join(dir, "container")) })
 }
@@ -99,6 +104,54 @@ func testRPM(t *testing.T, rpm string) {
 	m.run("rpm --force-debian --erase gopush")
 	m.checkConfigEdit("/etc/gopush/gopush.toml.rpmsave")
 	m.checkRemoved()
+}
+
+// testManualAfterDeb adds the settings of "Let other machines connect" to those of a new deb.
+func testManualAfterDeb(t *testing.T, deb string) {
+	const page = "docs/operate/run.md"
+	m := newOverlaySandbox(t, deb)
+	_, createAPIKey, _ := strings.Cut(testkit.DocsBlock(t, page, "sh install"), "\n")
+	m.run("dpkg --install /given/*.deb\n" + createAPIKey + "\n" + testkit.DocsBlock(t, page, "sh jwt-secret"))
+	m.run("cd /etc/gopush; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=localhost -keyout key.pem -out cert.pem")
+	m.run("cat >>/etc/gopush/gopush.toml <<'END'\n" + testkit.DocsBlock(t, page, "toml open") + "\nEND")
+	m.run("/usr/bin/gopush token --config /etc/gopush/gopush.toml --jwt --user 42")
+	m.run(`/usr/bin/gopush check-config --config /etc/gopush/gopush.toml | grep '^auth = "token"'`)
+}
+
+// testAuthOfPackages checks that only a new node gets auth = "token".
+func testAuthOfPackages(t *testing.T, deb, rpm string) {
+	testenv.Program(t, "rpm")
+	const (
+		shipped = "cp /given/gopush.toml /etc/gopush/gopush.toml" // as a release before 0.14.0 has left it
+		useData = "mkdir -p /var/lib/gopush"
+	)
+	for name, p := range map[string]struct{ install, remove string }{
+		"deb": {"dpkg --force-confold --install /given/*.deb", "dpkg --remove gopush"},
+		"rpm": {"rpm --force-debian --nodeps --upgrade --replacepkgs /given/*.rpm", "rpm --force-debian --erase gopush"},
+	} {
+		for situation, tt := range map[string]struct {
+			before []string
+			want   string
+		}{
+			"new":                  {nil, "token"},
+			"again":                {[]string{p.install, useData}, "token"},
+			"after a removal":      {[]string{p.install, useData, p.remove}, "token"},
+			"upgrade":              {[]string{p.install, shipped, useData}, "none"},
+			"data by hand":         {[]string{useData}, "none"},
+			"settings by hand":     {[]string{"mkdir /etc/gopush; echo 'loops = 1' >/etc/gopush/gopush.toml"}, "none"},
+			"open after a removal": {[]string{p.install, shipped, useData, p.remove}, "none"},
+		} {
+			t.Run(name+" "+situation, func(t *testing.T) {
+				m := newOverlaySandbox(t, deb, rpm, "../../packaging/gopush.toml")
+				for _, command := range append(tt.before, p.install) {
+					m.run(command)
+				}
+				if got, want := m.run("/usr/bin/gopush check-config --config /etc/gopush/gopush.toml | grep '^auth ='"), `auth = "`+tt.want+"\"\n"; got != want {
+					t.Errorf("the node has %q, want %q", got, want)
+				}
+			})
+		}
+	}
 }
 
 // newOverlaySandbox returns an overlay of this machine's file system, with no running services and
@@ -197,7 +250,10 @@ func (m *sandbox) serveAsUnit() {
 		group=$(getent group gopush-secrets | cut -d : -f 3)
 		exec setpriv --reuid=61184 --regid=61184 --groups="$group" --no-new-privs --inh-caps=-all --bounding-set=-all $command`))
 	m.run("/usr/bin/gopush push --retry 20s hello 'first message'")
-	testkit.StartProcess(m.t, m.command("/usr/bin/gopush", "sub", "--after", "0", "hello")).Await("first message")
+	if got := m.run("curl -s '127.0.0.1:6969/1/msg/get?k=hello&m=0'"); strings.Contains(got, "first message") {
+		m.t.Errorf("a client without a token reads %s", got)
+	}
+	testkit.StartProcess(m.t, m.command("sh", "-ec", `GOPUSH_TOKEN=$(/usr/bin/gopush token hello) exec /usr/bin/gopush sub --after 0 hello`)).Await("first message")
 	if open := m.run(`ss -Hltn | grep -v -e ' 127\.0\.0\.1:' -e ' \[::1\]:' || true`); open != "" {
 		m.t.Errorf("after the installation other machines can connect:\n%s", open)
 	}
