@@ -1,4 +1,4 @@
-# Three gopush nodes with PostgreSQL, behind HAProxy. docs/operate/containers.md explains how to create the two
+# Three gopush nodes with PostgreSQL, behind HAProxy. docs/operate/containers.md explains how to create the
 # secrets and start the cluster.
 
 name: gopush
@@ -21,10 +21,11 @@ services:
       GOPUSH_OPS: :6971
       GOPUSH_AUTH: token
       GOPUSH_API_KEYS_FILE: /run/secrets/api-keys
+      GOPUSH_JWT_HMAC_SECRET_FILE: /run/secrets/jwt-secret
       GOPUSH_TRUSTED_PROXIES: 172.28.69.2/32
       # The proxy needs up to two seconds to notice that a node is stopping.
       GOPUSH_DRAIN_DELAY: 3s
-    secrets: [api-keys, postgres-password]
+    secrets: [api-keys, jwt-secret, postgres-password]
     read_only: true
     cap_drop: [ALL]
     # This must exceed drain_delay + drain_timeout (30s) + 1.5 × shutdown_timeout (10s).
@@ -71,6 +72,8 @@ networks:
 secrets:
   api-keys:
     file: secrets/api-keys
+  jwt-secret:
+    file: secrets/jwt-secret
   postgres-password:
     file: secrets/postgres-password
 

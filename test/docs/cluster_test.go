@@ -30,6 +30,7 @@ func TestDocsClusterCommand(t *testing.T) {
 	const secret = "a-secret-that-is-long-enough"
 	m.startMachines(strings.ReplaceAll(command, "SECRET", secret))
 	m.expectThreeNodes(secret)
+	m.expectJWTAccepted("JWT_" + secret)
 
 	top := strings.ReplaceAll(strings.TrimSpace(testkit.DocsBlock(t, clusterPage, "sh top")), "SECRET", secret)
 	if printed := m.run(top + " --once --addr 10.0.0.1:6970"); !strings.Contains(printed, "machine1") {
@@ -76,6 +77,7 @@ func TestDocsClusterNodes(t *testing.T) {
 	m.startMachines("gopush serve --config " + file)
 	secret := strings.TrimSpace(m.run("cut -d : -f 2 api-keys"))
 	m.expectThreeNodes(secret)
+	m.expectJWTAccepted("$(cat jwt-secret)")
 	if printed := m.run(strings.ReplaceAll(testkit.DocsBlock(t, clusterPage, "sh drain"), "SECRET", secret)); !strings.Contains(printed, `"phase":`) {
 		t.Errorf("the command that drains a node printed\n%s", printed)
 	}
@@ -91,6 +93,17 @@ func newNetwork(t *testing.T) network {
 	// Without a fixed MAC address, the bridge would change its own whenever machines come and go.
 	m.run("ip link add name lan address 02:00:00:00:00:09 type bridge && ip addr add 10.0.0.9/24 dev lan && ip link set dev lan up")
 	return network{m}
+}
+
+// expectJWTAccepted checks that the first machine needs tokens, and accepts one that is signed with
+// the given secret, which the shell expands.
+func (m network) expectJWTAccepted(secret string) {
+	m.t.Helper()
+	const read = `curl -s "http://10.0.0.1:6969/1/msg/get?k=alice&m=0&token=$token"; `
+	printed := m.run(read + `token=$(GOPUSH_JWT_HMAC_SECRET=` + secret + ` gopush token --config= --jwt --user 42 alice); ` + read)
+	if strings.Count(printed, `"ret":`) != 2 || strings.Count(printed, `"ret":0`) != 1 {
+		m.t.Errorf("without a token and with a JWT, a client gets\n%s", printed)
+	}
 }
 
 // startRedis starts Redis at 10.0.0.9. The shell expands the password.
