@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/BurntSushi/toml"
@@ -42,6 +43,10 @@ func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
 	if all["api_keys"] == nil && all["api_keys_file"] == nil && all["api_keys_on_loopback"] == nil {
 		all["api_keys_on_loopback"] = false
 	}
+	// Neither must its own JWT secret.
+	if all["auth"] == nil && !all.hasKeyForJWTs() {
+		all["auth"] = "none"
+	}
 	// Ignore the secret files of "gopush init" if they are not in the test's working directory. The
 	// test node has its own secrets.
 	for setting, file := range map[string]string{"jwt.hmac_secret_file": "./jwt-secret", "api_keys_file": "./api-keys"} {
@@ -70,6 +75,18 @@ func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
 		return config.Config{}, err
 	}
 	return config.Load([]string{"--config", file}, nil)
+}
+
+// keyForJWTs matches the names of the settings that make "token" the default of auth.
+var keyForJWTs = regexp.MustCompile(`jwt\.(.*hmac_secret|public_key|jwks_url)`)
+
+func (v values) hasKeyForJWTs() bool {
+	for name, value := range v {
+		if keyForJWTs.MatchString(name) && value != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // merge adds the values of a TOML table, whose names get the given prefix.

@@ -1,6 +1,7 @@
 package gopushtest_test
 
 import (
+	"net/http"
 	"testing"
 
 	"gopush/gopushtest"
@@ -11,4 +12,23 @@ func TestNodeStartsWithoutTheSecretFilesOfInit(t *testing.T) {
 	gopushtest.Start(t, `
 jwt.hmac_secret_file = "{config_dir}/jwt-secret"
 api_keys_file = "{config_dir}/api-keys"`)
+}
+
+func TestAuthIsThatOfANodeWithTheSameSettings(t *testing.T) {
+	t.Parallel()
+	for settings, want := range map[string]int{
+		``:                                      http.StatusOK,
+		`jwt.audience = "app"`:                  http.StatusOK,
+		`jwt.hmac_secret_file = "./jwt-secret"`: http.StatusForbidden,
+		`auth = "token"`:                        http.StatusForbidden,
+	} {
+		response, err := http.Get(gopushtest.Start(t, settings).PublicURL + "/v1/sub/k")
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("with %q, a client without a token gets %d, want %d", settings, response.StatusCode, want)
+		}
+	}
 }

@@ -75,3 +75,27 @@ func TestSecretsInKeysAndURLsAreNotPrinted(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyForJWTsMakesTokensTheDefault(t *testing.T) {
+	t.Parallel()
+	const secret = "0123456789abcdef"
+	file := writeFile(t, "secret", secret)
+	for _, tt := range []struct {
+		flags []string
+		want  string
+	}{
+		{nil, "none"},
+		{[]string{"--api-keys=web:" + secret}, "none"},
+		{[]string{"--jwt.hmac-secret", secret}, "token"},
+		{[]string{"--jwt.hmac-secret-file", file}, "token"},
+		{[]string{"--subscription-jwt.hmac-secret", secret}, "token"},
+		{[]string{"--jwt.jwks-url=https://login.example.com/keys", "--jwt.audience=app"}, "token"},
+		{[]string{"--jwt.hmac-secret", secret, "--public=:6969"}, "token"},
+		{[]string{"--jwt.hmac-secret", secret, "--auth=none"}, "none"},
+		{[]string{"--jwt.hmac-secret", secret, "--public-without-auth"}, "none"},
+	} {
+		if c, err := config.Load(tt.flags, nil); err != nil || c.Auth != tt.want {
+			t.Errorf("with %q, auth is %q (%v), want %q", tt.flags, c.Auth, err, tt.want)
+		}
+	}
+}

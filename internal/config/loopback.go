@@ -1,5 +1,15 @@
 package config
 
+// defaultAuth returns the value of auth if no source has that setting. An operator who configures a
+// key for JWTs expects the tokens to decide who reads what. With "none", any valid token would
+// read every ordinary key through a proxy.
+func (c *Config) defaultAuth() string {
+	if c.HasJWT() && !c.PublicWithoutAuth {
+		return "token"
+	}
+	return "none"
+}
+
 // IsLocalOnly reports whether clients need no token merely because they are on the node's machine.
 // The node must then keep out the clients that a proxy or a browser brings from elsewhere.
 func (c *Config) IsLocalOnly() bool { return c.Auth == "none" && !c.PublicWithoutAuth }

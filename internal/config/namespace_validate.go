@@ -89,9 +89,9 @@ func (c *Config) describeEmptyClass(n *Namespace) string {
 	switch {
 	case c.HasJWT() || c.Auth == "token":
 	case slices.Contains(classes, "users") && c.HookConnect == "":
-		return "it grants rights to users, but no client can be a user; " + setJWTKeyAdvice + ", or hooks.connect, or auth = token"
+		return "it grants rights to users, but no client can be a user; " + setJWTKeyAdvice + `, or hooks.connect, or auth = "token"`
 	case slices.Contains(classes, "token"):
-		return "it needs a token, but no token is valid with auth = none and without a key for JWTs; " + setJWTKeyAdvice + ", or auth = token"
+		return "it needs a token, but no token is valid with auth = none and without a key for JWTs; " + setJWTKeyAdvice + `, or auth = "token"`
 	}
 	return ""
 }

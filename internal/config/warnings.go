@@ -24,7 +24,7 @@ func (c Config) Warnings() (found Mistakes) {
 		}
 	}
 	if c.Auth == "none" && slices.ContainsFunc(c.Rules, Rule.limitsReaders) {
-		found = append(found, Mistake{Setting: "rules", Text: "only Centrifuge clients follow them: with auth = none, clients of other protocols may read all keys; set auth = token to protect them, or use a namespace, which applies to all protocols"})
+		found = append(found, Mistake{Setting: "rules", Text: `only Centrifuge clients follow them: with auth = "none", clients of other protocols may read all keys; set auth = "token" to protect them, or use a namespace, which applies to all protocols`})
 	}
 	if c.Store == "pebble" && c.MinFreeBytes > 0 && c.MinFreeBytes < recommendedMinFreeBytes {
 		found = append(found, Mistake{Setting: "min_free_bytes", Value: c.MinFreeBytes.String(), Text: "to delete messages from a full disk, the store needs some of it: below " +

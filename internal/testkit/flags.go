@@ -2,15 +2,24 @@ package testkit
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 )
 
+var (
+	keyForJWTs  = regexp.MustCompile(`hmac_secret|public_key|jwks_url`)
+	authSetting = regexp.MustCompile(`(?m)(__|^\s*)(public_without_)?auth\b`)
+)
+
 // accessFlags returns flags that let a test use a node without credentials, although the given
-// flags or their configuration file give the node API keys or a proxy. A test of these defaults
-// sets api_keys_on_loopback or public_without_auth itself.
+// flags or their configuration file give the node API keys, a proxy or a key for JWTs. A test of
+// these defaults sets api_keys_on_loopback or public_without_auth itself.
 func accessFlags(flags []string) (added []string) {
-	settings := strings.ReplaceAll(strings.Join(flags, " "), "-", "_") + readConfigFile(flags)
+	settings := strings.ReplaceAll(strings.Join(flags, " "), "-", "_") + "\n" + readConfigFile(flags)
+	if keyForJWTs.MatchString(settings) && !authSetting.MatchString(settings) {
+		added = append(added, "--auth=none")
+	}
 	if strings.Contains(settings, "api_keys") && !strings.Contains(settings, "api_keys_on_loopback") {
 		added = append(added, "--api-keys-on-loopback=false")
 	}

@@ -14,7 +14,7 @@ import (
 // maxTokenBody is the largest body that registers or revokes a token, in bytes.
 const maxTokenBody = 4 << 10
 
-var errTokensOff = &Error{Status: http.StatusConflict, Code: "auth_none", Message: "this node has auth = none, so it would not ask the subscribers of this key for a registered token. To require tokens, start the node with auth = token (gopush serve --auth token)"}
+var errTokensOff = &Error{Status: http.StatusConflict, Code: "auth_none", Message: "this node has auth = none, so it would not ask the subscribers of this key for a registered token. To require tokens, start the node with auth = \"token\" (gopush serve --auth token)"}
 
 // registerRequest is the body of a request to register a token. Tokens are never passed in the
 // path, because proxies log paths.

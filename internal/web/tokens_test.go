@@ -100,7 +100,7 @@ func TestTokensWithoutAuth(t *testing.T) {
 	t.Parallel()
 	h := loopback.admin(newFakeNode().Config)
 	for _, method := range []string{"POST", "DELETE"} {
-		wantError(t, doRequest(h, method, "/v1/keys/k1/tokens", ""), method+" tokens with auth = none", 409, "auth_none", "auth = token")
+		wantError(t, doRequest(h, method, "/v1/keys/k1/tokens", ""), method+" tokens with auth = none", 409, "auth_none", `auth = \"token\"`)
 	}
 }
 

@@ -54,6 +54,25 @@ func TestDataThatNeededTokensIsNotOpenedByDefault(t *testing.T) {
 	}
 }
 
+func TestCheckConfigSaysThatARunningNodesStoreWasNotExamined(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	check := func(want bool) {
+		t.Helper()
+		stdout, stderr, code := testkit.RunCommand(t, "", "check-config", "--connect", "--data", filepath.Join(dir, "data"))
+		if code != 0 || strings.Contains(stdout, "not examined") != want {
+			t.Errorf("check-config exits with %d, and prints %q %q; want \"not examined\": %t", code, stdout, stderr, want)
+		}
+	}
+	check(false)
+	n := testkit.StartNodeIn(t, dir)
+	check(true)
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	check(false)
+}
+
 // The node chooses its file once. Otherwise a reload could drop all its API keys and namespaces.
 func TestNodeKeepsItsLocalConfig(t *testing.T) {
 	testenv.Program(t, "sh")
@@ -93,7 +112,7 @@ func TestLocalConfigMustBePrivate(t *testing.T) {
 			t.Fatal(err)
 		}
 		out, err := command.CombinedOutput()
-		if err != nil || strings.Contains(string(out), "planted") != (tt.want == "using") || !strings.Contains(string(out), tt.want) {
+		if (err == nil) != (tt.want == "using") || strings.Contains(string(out), "planted") != (tt.want == "using") || !strings.Contains(string(out), tt.want) {
 			t.Errorf("gopush check-config with %+v: %v\n%.300s", tt, err, out)
 		}
 	}

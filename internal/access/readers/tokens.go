@@ -7,7 +7,10 @@ import (
 	"gopush/internal/store"
 )
 
-// errNeededTokens matches store.ErrIncompatible, because neither waiting nor a restart helps.
+// ErrNeededTokens is the error of CheckWasOpen. It matches store.ErrIncompatible, because neither
+// waiting nor a restart helps.
+var ErrNeededTokens error = errNeededTokens{}
+
 type errNeededTokens struct{}
 
 func (errNeededTokens) Error() string {
@@ -22,18 +25,17 @@ func (errNeededTokens) Is(target error) bool { return target == store.ErrIncompa
 func CheckWasOpen(ctx context.Context, items store.Items) error {
 	last, _, err := newSavedSettings(items).load(ctx)
 	if err == nil && last.NeedsToken {
-		return errNeededTokens{}
+		return ErrNeededTokens
 	}
 	return err
 }
 
-// PredictWasOpen is like CheckWasOpen for a store that no node has opened. The function peek
-// returns the items of a set.
-func PredictWasOpen(peek func(set string) ([]store.Item, error)) error {
+// Peek returns the settings of the last node of a store that this process has not opened, or the
+// zero value. The function peek returns the items of a set.
+func Peek(peek func(set string) ([]store.Item, error)) (last Settings, err error) {
 	items, err := peek(readersSet)
-	var last Settings
-	if len(items) > 0 && json.Unmarshal(items[0].Value, &last) == nil && last.NeedsToken {
-		return errNeededTokens{}
+	if len(items) == 0 || json.Unmarshal(items[0].Value, &last) != nil {
+		return Settings{}, err
 	}
-	return err
+	return last, nil
 }

@@ -2,6 +2,8 @@ package stores
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"gopush/internal/access/readers"
 	"gopush/internal/config"
@@ -9,15 +11,24 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// CheckWasOpen predicts the result of readers.CheckWasOpen for the configured store. It changes no
-// data. For a store with a server, call Probe first.
-func CheckWasOpen(ctx context.Context, cfg *config.Config) error {
-	return readers.PredictWasOpen(func(set string) (items []store.Item, err error) {
+// ErrNotExamined means that an embedded store exists, but cannot be opened, usually because its
+// node is running.
+var ErrNotExamined = errors.New("not examined")
+
+// PeekReaders returns the access settings with which the configured store was last served, or the
+// zero value. It changes no data. For a store with a server, call Probe first.
+func PeekReaders(ctx context.Context, cfg *config.Config) (readers.Settings, error) {
+	return readers.Peek(func(set string) (items []store.Item, err error) {
 		if server := NewDriver(cfg, Env{}).Server; server != nil {
 			_, items, err = server.peekItems(ctx, set)
-		} else if cfg.Store == "pebble" {
-			items, err = pebble.PeekItems(pebble.Config{Dir: cfg.Data}, set)
+			return items, err
 		}
-		return items, err
+		if cfg.Store != "pebble" {
+			return nil, nil
+		}
+		if items, err = pebble.PeekItems(pebble.Config{Dir: cfg.Data}, set); err != nil {
+			return nil, fmt.Errorf("%w: %v", ErrNotExamined, err)
+		}
+		return items, nil
 	})
 }

@@ -2,6 +2,8 @@ package pebble
 
 import (
 	"bytes"
+	"errors"
+	"io/fs"
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
 
@@ -9,12 +11,14 @@ import (
 )
 
 // PeekItems returns the items of a set, which may have expired, without changing the store. It
-// returns no items if OpenSource fails, for example because there is no store yet, or because a
-// node has it open.
+// returns no items if there is no store yet, and an error if a node has it open.
 func PeekItems(cfg Config, set string) (items []store.Item, err error) {
-	opened, openErr := OpenSource(cfg)
-	if openErr != nil {
+	opened, err := OpenSource(cfg)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errNoStore) {
 		return nil, nil
+	}
+	if err != nil {
+		return nil, err
 	}
 	defer opened.Close()
 

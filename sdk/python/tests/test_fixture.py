@@ -1,4 +1,6 @@
+import json
 import subprocess
+import urllib.request
 
 import pytest
 from support import fails_with, until
@@ -26,6 +28,18 @@ def test_fixture_runs_the_apps_settings_with_its_own_data(gopush_node, tmp_path)
         Gopush(api_key="").push("inbox:#42", "hello")
     assert not (tmp_path / "gopush-data").exists()
     gopush_node.close()
+
+
+@pytest.mark.parametrize(
+    ("settings", "auth"),
+    [("", "none"), ('jwt.hmac_secret_file = "missing"', "token"), ('auth = "token"', "token")],
+)
+def test_auth_is_that_of_a_node_with_the_same_settings(pytestconfig, settings, auth):
+    with (
+        Node(settings, binary=pytestconfig.getoption("gopush_binary")) as node,
+        urllib.request.urlopen(node.public_url + "/1/msg/get?k=k&m=0") as response,
+    ):
+        assert (json.load(response)["ret"] == 0) == (auth == "none")
 
 
 def test_failed_start_names_its_cause(pytestconfig, tmp_path):

@@ -40,6 +40,12 @@ def parse_settings(text: str) -> dict[str, Any]:
         return dict.fromkeys(re.findall(r"""^\s*["']?(\w+)["']?\s*=""", text, re.MULTILINE))
 
 
+def has_key_for_jwts(settings: Mapping[str, Any]) -> bool:
+    """Report whether the settings make "token" the default of auth."""
+    pattern = r"jwt\.(.*hmac_secret|public_key|jwks_url)"
+    return any(re.search(pattern, name) and value for name, value in settings.items())
+
+
 def missing_files(settings: Mapping[str, Any]) -> list[str]:
     """Return the settings that name a file of secrets which does not exist."""
     names = [*_OPTIONAL_FILES, *(f"{name}_file" for name in _SECRETS)]

@@ -13,7 +13,13 @@ from typing import Any
 
 from . import _check as check
 from ._client import Gopush
-from ._stand_ins import drop_apps_without_keys, invent_secrets, missing_files, parse_settings
+from ._stand_ins import (
+    drop_apps_without_keys,
+    has_key_for_jwts,
+    invent_secrets,
+    missing_files,
+    parse_settings,
+)
 from .schemas import Message
 
 __all__ = ["Node"]
@@ -153,6 +159,9 @@ class Node:
         # The test node's own API key must not make it stricter than a node with the same settings.
         if not any(name in self._settings for name in _API_KEY_SETTINGS):
             values["api_keys_on_loopback"] = "false"
+        # Neither must its own JWT secret.
+        if "auth" not in self._settings and not has_key_for_jwts(self._settings):
+            values["auth"] = "none"
         return [f"--{name.replace('_', '-')}={value}" for name, value in values.items()]
 
     def _start(self) -> None:
