@@ -202,8 +202,13 @@ export class GopushInboxElement extends Base {
   }
 
   #isOn(attribute: string): boolean {
-    // Some templates write false as text.
-    return (this.getAttribute(attribute) ?? "false") !== "false";
+    return this.#read(attribute) !== null;
+  }
+
+  /** Returns the value of an attribute, or null if it is missing or false. */
+  #read(attribute: string): string | null {
+    const value = this.getAttribute(attribute);
+    return isFalse(value) ? null : value;
   }
 
   #setSwitch(attribute: string, value: Switch): void {
@@ -214,9 +219,9 @@ export class GopushInboxElement extends Base {
   }
 
   #updateLogin(): void {
-    const tokenURL = this.getAttribute("token-url");
+    const tokenURL = this.#read("token-url");
     // An element with neither attribute waits for the app's client.
-    const url = this.getAttribute("url") || (tokenURL && servingNode);
+    const url = this.#read("url") || (tokenURL && servingNode);
     this.#setLogin(
       url && !this.#appClient ? Login.join(this.#onLoginChange, url, tokenURL) : undefined,
     );
@@ -244,19 +249,19 @@ export class GopushInboxElement extends Base {
 
   #render(): void {
     const { client } = this;
-    if (!client && this.hasAttribute("token-url"))
-      throw new TypeError("the attribute url is missing");
+    if (!client && this.#isOn("token-url")) throw new TypeError("the attribute url is missing");
     if (!client) return clearView(this); // The app may still set the property.
 
-    const user = this.getAttribute("user") || null;
+    const user = this.#read("user") || null;
     showView(this, this.#namesUser ? { client, user } : { client }, {
-      keys: parseKeys(this.keys?.trim()),
+      keys: parseKeys(this.#read("keys")?.trim()),
       inline: this.inline,
       autoRead: this.autoRead,
       badge: this.#readChoice("badge", ["unseen", "unread"]),
+      hidesBadge: isFalse(this.getAttribute("badge")),
       theme: this.#readChoice("theme", ["light", "dark", "system"]),
-      locale: this.getAttribute("locale") || undefined,
-      texts: this.#texts ?? this.getAttribute("texts") ?? undefined,
+      locale: this.#read("locale") || undefined,
+      texts: this.#texts ?? this.#read("texts") ?? undefined,
       renderItem: this.#renderItem,
       placement: this.#insertions,
       hidesData: this.#login?.isInDoubt,
@@ -264,11 +269,16 @@ export class GopushInboxElement extends Base {
   }
 
   #readChoice<const Choice extends string>(name: string, choices: Choice[]): Choice | undefined {
-    const value = this.getAttribute(name) as Choice | null;
+    const value = this.#read(name) as Choice | null;
     if (!value || choices.includes(value)) return value || undefined;
     warnOnce(`the attribute ${name} is ignored, because it is not one of ${choices.join(", ")}`);
     return undefined;
   }
+}
+
+/** Templates write a false value as text, such as "false" or Python's "False". */
+function isFalse(value: string | null): boolean {
+  return value?.toLowerCase() === "false";
 }
 
 /** Parses a JSON array, or keys with spaces between them. */

@@ -10,7 +10,7 @@ import type { ClickDetail, CountDetail, RenderItem } from "./types.js";
 
 const hostStyles = `
 :host { display: inline-block; vertical-align: middle; }
-:host([inline]:not([inline=false])) { display: block; }
+:host([inline]:not([inline=false i])) { display: block; }
 :host([hidden]) { display: none !important; }`;
 
 type ViewProps = Omit<BellProps, "renderItem"> & { renderItem?: RenderItem };

@@ -18,6 +18,7 @@ export interface BellProps<T = unknown> extends InboxProps<T, InboxTranslation |
   placement?: number;
   /** Makes the bell look as if it were loading, while its keys stay subscribed. */
   hidesData?: boolean;
+  hidesBadge?: boolean;
   onCount?(counts: { count: number; unread: number; unseen: number }): void;
 }
 
@@ -68,7 +69,7 @@ export function Bell<T>(props: BellProps<T>): ReactElement {
   const bell = useRef<HTMLButtonElement>(null);
 
   const counted = useAutoRead(inbox, props.autoRead ? keys : undefined);
-  const count = countBadge(counted, badge);
+  const count = props.hidesBadge ? 0 : countBadge(counted, badge);
   const unread = sumCounts(counted, "unread");
   const unseen = sumCounts(counted, "unseen");
   useEffect(() => {

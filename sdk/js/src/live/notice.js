@@ -1,4 +1,4 @@
-import { emit, idOf } from "./dom.js";
+import { emit, idOf, readOption } from "./dom.js";
 import { hasUnsentChanges } from "./drafts.js";
 
 /** @import { StaleReason } from "./types.js" */
@@ -117,13 +117,13 @@ export class Notice {
 
   /** @param {StaleReason} reason */
   #chooseText(reason) {
-    if (reason === "editing") return this.#element.getAttribute("editing-notice") ?? editingText;
+    if (reason === "editing") return readOption(this.#element, "editing-notice", "") ?? editingText;
 
     // A reload would lose what the user has typed.
     const [problem, advice] = reason === "scripts" ? scriptsText : staleText;
     const text =
       this.isAfterPost || hasUnsentChanges(document.body) ? problem : `${problem} ${advice}`;
-    return this.#element.getAttribute("notice") ?? text ?? "";
+    return readOption(this.#element, "notice", "") ?? text ?? "";
   }
 
   #render() {

@@ -1,6 +1,6 @@
 // A region asks for the page to be loaded again instead of showing elements that may not work.
 
-import { findAll, idOf, navigationTiming, readNote, withoutFragment, writeNote } from "./dom.js";
+import { findAll, idOf, ignoredByApp, navigationTiming, readNote, withoutFragment, writeNote } from "./dom.js";
 import { authorOf, findFields, hasUnsentChanges } from "./drafts.js";
 
 /** @import { Aim, Guard } from "./aim.js" */
@@ -125,7 +125,7 @@ export class Reloader {
   /** The time until the page may be loaded again. */
   get delay() {
     const oldest = this.#reloads.at(-maxReloadsInPeriod) ?? -Infinity;
-    const messages = findAll(document.body, "gopush-live [data-gopush-ignore]");
+    const messages = findAll(document.body, `gopush-live ${ignoredByApp}`);
     const hasMessage = this.#reloads.length === 0 && messages.some((one) => one.textContent.trim());
     const untilRead = hasMessage ? readingTime - performance.now() : 0;
     return Math.max(oldest + reloadPeriod - Date.now(), untilRead, 0);
