@@ -6,7 +6,7 @@ RUNS  ?= 3
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-app bench-tls bench-pages bench-render peers-deps
+.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-app bench-tls bench-pages bench-sdks bench-render peers-deps
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
@@ -53,6 +53,10 @@ bench-pages: build bin/mercure bin/appload ## Compare page views, reconnects and
 	$(COMPARE_PAGES) $(or $(ARGS),-table pages) pages:3000:5
 	$(COMPARE_PAGES) $(or $(ARGS),-table pages-h2) pages-h2:3000:5
 
+bench-sdks: build bin/sdks bin/python-bench bin/peers ## Compare the SDKs with go-redis, rueidis, ioredis and redis-py, RUNS times each, and write the table (needs "make deps"; about 5 minutes)
+	@sh tools/deps.sh sdk >/dev/null
+	bin/peers -runs $(RUNS) sdks
+
 bench-render: bin/peers ## Write the tables of the benchmarks from bench/results
 	bin/peers render
 
@@ -61,6 +65,14 @@ peers-deps: bin/floor bin/nats-server bin/centrifuge bin/durable-streams-referen
 
 bin/gopush-bench: FORCE
 	$(GO) build -o $@ ./bench/cmd/gopush-bench
+
+bin/sdks: FORCE
+	$(GO) build -o $@ ./bench/sdks
+
+CONDA ?= $(firstword $(shell command -v micromamba || command -v mamba) conda)
+bin/python-bench: bench/sdks/environment.txt | bin
+	rm -rf $@
+	$(CONDA) create -y -q -p $(CURDIR)/$@ --override-channels -c conda-forge --file $<
 
 bin/nats-server: tools/go.mod
 	$(GO) build -modfile=tools/go.mod -o $@ github.com/nats-io/nats-server/v2

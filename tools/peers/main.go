@@ -34,9 +34,10 @@ import (
 	"syscall"
 )
 
-const usage = `usage: peers [flags] run|render|release FILE
+const usage = `usage: peers [flags] run|sdks|render|release FILE
 
   run      measure each load, save it in bench/results, and render (about 16 minutes)
+  sdks     like run, for the SDKs and the Redis libraries of their languages (about 5 minutes)
   render   write the tables of docs/internals/benchmarks.md from bench/results
   release  compare the main loads of bin/gopush and of the gopush binary FILE, and fail if one has become slower
 
@@ -75,6 +76,8 @@ func run(ctx context.Context, args []string) error {
 	switch flags.Arg(0) {
 	case "run":
 		return errors.Join(r.run(ctx, chosen), render(*root, results))
+	case "sdks":
+		return errors.Join(r.runWorkloads(ctx, sdkWorkload()), render(*root, results))
 	case "render":
 		return render(*root, results)
 	case "release":
@@ -84,5 +87,5 @@ func run(ctx context.Context, args []string) error {
 		return r.compareWithRelease(ctx, flags.Arg(1), chosen.MatchString, os.Stdout)
 	}
 	flags.Usage()
-	return fmt.Errorf("unknown command %q: want run, render or release", flags.Arg(0))
+	return fmt.Errorf("unknown command %q: want run, sdks, render or release", flags.Arg(0))
 }

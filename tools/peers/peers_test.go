@@ -20,7 +20,7 @@ func newRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
 	page := "before\n" + generated.Begin("summary") + "stale\n" + generated.End + "\nafter\n"
-	for _, part := range []string{"headline", "stores", "machine"} {
+	for _, part := range []string{"headline", "stores", "machine", sdksID} {
 		page += generated.Begin(part) + generated.End
 	}
 	script := `#!/bin/sh
@@ -188,5 +188,18 @@ func TestFormatRange(t *testing.T) {
 		if got := formatRange(tt.values, 1); got != tt.want {
 			t.Errorf("spread(%v, 1) = %q, want %q", tt.values, got, tt.want)
 		}
+	}
+}
+
+func TestTableOfSDKsShowsMediansAndLosses(t *testing.T) {
+	t.Parallel()
+	runs := []figures{
+		{"pushes_per_second_16": 1000},
+		{"pushes_per_second_16": 9000},
+		{"pushes_per_second_16": 2000, "tally.lost": 3, "tally.received": 7},
+	}
+	got := formatSDKs(&workloadResult{Machine: machine{Versions: []string{"gopush 1"}}, Series: []series{{Subject: "Go: rueidis", Runs: runs}}})
+	if want := "| Go: rueidis (3 lost, 7 messages received) | – | 2,000 | – | – |"; !strings.Contains(got, want) {
+		t.Errorf("the table lacks %q:\n%s", want, got)
 	}
 }

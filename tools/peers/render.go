@@ -15,11 +15,16 @@ func render(root, dir string) error {
 	if err != nil {
 		return err
 	}
+	var sdks workloadResult
+	if err := read(dir, sdksID, &sdks); err != nil {
+		return err
+	}
 	return generated.Update(filepath.Join(root, generated.Page), map[string]string{
 		"headline": all.tableOfAll(headlineRows()),
 		"summary":  all.tableOfBest(summaryRows()),
 		"stores":   all.tableOfAll(storeRows()),
 		"machine":  describeMachines(all),
+		sdksID:     formatSDKs(&sdks),
 	})
 }
 

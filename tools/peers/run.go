@@ -39,12 +39,18 @@ type runner struct {
 // run measures the chosen workloads and saves each as soon as it is complete. It continues after
 // a run that failed or lost messages, and names all such runs in its error.
 func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
-	began, host, measured := time.Now(), describeMachine(r.root), false
+	all := slices.DeleteFunc(workloads(), func(w workload) bool { return !chosen.MatchString(w.id) })
+	if len(all) == 0 {
+		return fmt.Errorf("no load has a name that matches %q", chosen)
+	}
+	return r.runWorkloads(ctx, all...)
+}
+
+// runWorkloads is like run, for the given workloads.
+func (r *runner) runWorkloads(ctx context.Context, all ...workload) error {
+	began, host := time.Now(), describeMachine(r.root)
 	var faults []error
-	for _, w := range workloads() {
-		if !chosen.MatchString(w.id) {
-			continue
-		}
+	for _, w := range all {
 		concurrency := 1
 		if w.load == idle {
 			concurrency = idleConcurrency
@@ -55,7 +61,7 @@ func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", w.id, err)
 		}
-		o.Machine, measured = host, true
+		o.Machine = host
 		if err := save(r.results, w.id, o); err != nil {
 			return err
 		}
@@ -64,9 +70,6 @@ func (r *runner) run(ctx context.Context, chosen *regexp.Regexp) error {
 				faults = append(faults, fmt.Errorf("%s, %s%s", w.id, s.Subject, text))
 			}
 		}
-	}
-	if !measured {
-		return fmt.Errorf("no load has a name that matches %q", chosen)
 	}
 	return errors.Join(faults...)
 }
@@ -110,18 +113,22 @@ func (m metric) formatRun(f figures, err error) string {
 
 // commandLine returns the command for the args of a workload.
 func commandLine(args string) string {
-	if strings.HasPrefix(args, crowdTool) {
+	if namesProgram(args) {
 		return args
 	}
 	return "gopush-bench " + args
 }
+
+// namesProgram reports whether the args of a workload begin with a program, such as crowdTool,
+// instead of a subcommand of gopush-bench.
+func namesProgram(args string) bool { return strings.HasPrefix(args, "bin/") }
 
 // bench runs one measurement. Lost messages are reported in the figures, not as an error.
 func (r *runner) bench(ctx context.Context, w workload, s subject) (figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	args := strings.Fields(commandLine(w.args) + " " + s.flags)
-	if args[0] != crowdTool {
+	if !namesProgram(w.args) {
 		args[0] = filepath.Join("bin", args[0])
 		args = append(args, "--runs", "1", "--json")
 	}
