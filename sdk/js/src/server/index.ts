@@ -1,4 +1,4 @@
-// The entry for backends. It uses only web APIs, so that it also runs on edge runtimes.
+// The entry for backends. It needs only web APIs, so that it also runs on edge runtimes.
 // It sends a single push as a batch of one, so that both have the same rules for retries.
 
 export { type ErrorCode, GopushError } from "./errors.js";

@@ -21,12 +21,12 @@ export async function sleep(milliseconds: number, signal?: AbortSignal): Promise
 /** Backoff spaces the attempts of one call, and says when to give up. */
 export class Backoff {
   readonly #deadline: number;
-  readonly #signal: AbortSignal | undefined;
+  readonly signal: AbortSignal | undefined;
   #longest = 100;
 
   constructor(seconds: number, signal: AbortSignal | undefined) {
     this.#deadline = performance.now() + seconds * 1000;
-    this.#signal = signal;
+    this.signal = signal;
   }
 
   /**
@@ -38,7 +38,7 @@ export class Backoff {
     const delay = retryAfter * 1000 + this.#longest * (0.5 + Math.random() / 2);
     if (performance.now() + delay > this.#deadline) return false;
     this.#longest = Math.min(2 * this.#longest, 2000);
-    await sleep(delay, this.#signal);
+    await sleep(delay, this.signal);
     return true;
   }
 }

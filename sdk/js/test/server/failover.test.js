@@ -10,6 +10,7 @@ test("pushes and streams lose and repeat nothing when a node is killed", async (
   let failures = 0;
   const gopush = connect({
     url: [victim.admin, survivor.admin],
+    share: true,
     fetch(url, init) {
       const response = fetch(url, init);
       if (++requests === 40) process.kill(victim.pid, "SIGKILL");

@@ -92,19 +92,19 @@ export async function serve(t, handler, port = 0) {
  *   a Response  The proxy sends it without asking the node.
  *   undefined   The proxy forwards the request and the response.
  */
-export async function startProxy(t, decide = () => {}) {
+export async function startProxy(t, decide = () => {}, to = node) {
   const requests = [];
   const url = await serve(t, async (request, response) => {
     const { method, headers } = request;
-    const body = await buffer(request);
+    const body = await buffer(request).catch(() => undefined);
+    if (!body) return; // The client has left.
     const action = await decide(
       requests.push({ method, body: String(body) }) - 1,
       String(body),
       method,
     );
     const init = { method, headers, body: body.length > 0 ? body : undefined };
-    const answer =
-      action instanceof Response ? action : await fetch(node.admin + request.url, init);
+    const answer = action instanceof Response ? action : await fetch(to.admin + request.url, init);
     const text = await answer.text();
     if (action === "lose") response.destroy();
     else if (action !== "hang")

@@ -1,0 +1,33 @@
+// These are the differences between runtimes that matter when calls share something.
+
+/** A Context runs functions with the values of AsyncLocalStorage that were set at its creation. */
+export interface Context {
+  runInAsyncScope<T>(run: () => T): T;
+}
+
+const { navigator, process } = globalThis as {
+  navigator?: { userAgent?: string };
+  process?: {
+    env?: Record<string, string>;
+    versions?: { node?: string };
+    getBuiltinModule?(name: string): { AsyncResource: new (type: string) => Context };
+  };
+};
+
+/**
+ * A Cloudflare Worker drops the timers and the I/O of a request that has ended. A call must
+ * therefore never wait for anything that another request has started.
+ */
+export const isWorker = navigator?.userAgent === "Cloudflare-Workers";
+
+/** Whether Next.js runs this code to render pages in advance. */
+export const isNextBuild = process?.env?.NEXT_PHASE === "phase-production-build";
+
+// An import would fail in a runtime without the modules of Node.js. In the edge runtime of Next.js,
+// getBuiltinModule exists but throws.
+const asyncHooks = process?.versions?.node && process.getBuiltinModule?.("node:async_hooks");
+
+/** Returns the current context, or undefined if the runtime gives no access to it. */
+export function captureContext(): Context | undefined {
+  return asyncHooks ? new asyncHooks.AsyncResource("gopush") : undefined;
+}
