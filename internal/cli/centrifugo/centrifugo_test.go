@@ -1,6 +1,9 @@
 package centrifugo_test
 
 import (
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -135,6 +138,23 @@ func TestOptionsAreTranslated(t *testing.T) {
 		if _, err := config.Load(result.Flags(), nil); err != nil {
 			t.Errorf("%s %s: a node refuses the result: %v", tt.text, tt.variables, err)
 		}
+	}
+}
+
+func TestEd25519KeysAreTranslated(t *testing.T) {
+	t.Parallel()
+	der, err := x509.MarshalPKIXPublicKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)).Public())
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
+	const client = "CENTRIFUGO_CLIENT_"
+	result := importText(t, "", client+"TOKEN_ED25519_PUBLIC_KEY="+key)
+	if got := settingsOf(result); !strings.Contains(got, "\njwt.public_key") {
+		t.Errorf("want the public key, got the failures %v and\n%s", result.Failures, got)
+	}
+	if _, err := config.Load(result.Flags(), nil); err != nil {
+		t.Errorf("a node refuses the result: %v", err)
 	}
 }
 

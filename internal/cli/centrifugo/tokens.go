@@ -38,7 +38,7 @@ func (t *translation) translateVerifier(b *block, section, prefix string) (hasKe
 	if url := t.text(section + "jwks_public_endpoint"); url != "" {
 		b.set(prefix+"jwks_url", url)
 		t.advise("Centrifugo ignores other keys while it has a JWKS endpoint, so they are left out. Nothing to do.",
-			section+"hmac_*", section+"rsa_public_key", section+"ecdsa_public_key")
+			section+"hmac_*", section+"rsa_public_key", section+"ecdsa_public_key", section+"ed25519_public_key")
 	} else {
 		t.translateKeys(b, section, prefix)
 	}
@@ -65,7 +65,14 @@ func (t *translation) translateKeys(b *block, section, prefix string) {
 		t.refuse("gopush would accept the previous secret after this time. If the time has passed, remove the previous secret. "+
 			"Otherwise remove this option, and remove "+prefix+"old_hmac_secret from the result at that time.", end)
 	}
-	b.setText(prefix+"public_key", strings.TrimSpace(t.text(section+"rsa_public_key")+"\n"+t.text(section+"ecdsa_public_key")))
+
+	var keys []string
+	for _, name := range []string{"rsa_public_key", "ecdsa_public_key", "ed25519_public_key"} {
+		if key := t.text(section + name); key != "" {
+			keys = append(keys, key)
+		}
+	}
+	b.setText(prefix+"public_key", strings.TrimSpace(strings.Join(keys, "\n")))
 }
 
 // checkSecretLength lets the result allow short secrets if the secret at path is one.
