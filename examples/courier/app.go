@@ -64,6 +64,11 @@ func (a *app) reconnectWithNewToken() {
 
 // join subscribes to the chat of an order, on the same connection.
 func (a *app) join(id string) error {
+	// The SDK keeps a subscription that was refused or ended, but does not resume it by itself.
+	if sub, exists := a.client.GetSubscription("order:" + id); exists {
+		return sub.Subscribe()
+	}
+
 	sub, err := a.client.NewSubscription("order:"+id, centrifuge.SubscriptionConfig{
 		GetToken: func(centrifuge.SubscriptionTokenEvent) (string, error) { return a.call("GET", "/orders/"+id+"/token") },
 	})

@@ -152,6 +152,20 @@ func (s *shift) deliver(ctx context.Context) error {
 		return err
 	}
 
+	fmt.Println("The backend removes the courier from the chat, and the app joins it again.")
+	if _, err := s.backend.gopush.RemoveFromKey(ctx, "order:17", courier); err != nil {
+		return err
+	}
+	if err := look(ctx, s.screen, 1); err != nil {
+		return err
+	}
+	if err := s.app.join("17"); err != nil {
+		return err
+	}
+	if err := s.writeAsCustomer(ctx, "Are you there?"); err != nil {
+		return err
+	}
+
 	fmt.Println("The node is killed again. The backend retries a push, and the app reconnects by itself.")
 	s.node.kill()
 	started := make(chan error)
