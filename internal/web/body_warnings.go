@@ -3,6 +3,7 @@ package web
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -16,6 +17,8 @@ var (
 		`send JSON such as {"title":"Backup","text":"Done"}, or set Content-Type: text/plain if the body is meant as text`)
 
 	errUnserializedObject = errors.New("the body is the text [object Object]; convert the object with JSON.stringify")
+
+	errDeepJSON = fmt.Errorf("the body is nested more than %d levels deep, so subscribers get it as a string", message.MaxDepth)
 )
 
 // warnAboutText returns the warning for a push whose body is text that its sender has probably
@@ -32,6 +35,9 @@ func warnAboutText(text, contentType []byte) error {
 	case !isUntyped && !isJSON:
 		return nil
 	case message.IsDamagedJSON(text):
+		if json.Valid(text) {
+			return errDeepJSON
+		}
 		return fmt.Errorf("the body is not valid JSON, so subscribers get it as a string (%s); build it with a JSON library, or set Content-Type: text/plain if it is meant as text",
 			cmp.Or(describeSyntaxError(text), "more text follows the first value"))
 	case beginsLikeForm(text), isPercentEncoded(text):

@@ -27,18 +27,10 @@ type ListedMessage struct {
 	Text    *string           `json:"text,omitempty"`
 	Base64  *[]byte           `json:"base64,omitempty"`
 	Expires *time.Time        `json:"expires,omitempty"` // absent if the message never expires
-	Sender  *listedSender     `json:"sender,omitempty"`  // absent if a backend pushed the message
+	Sender  json.RawMessage   `json:"sender,omitempty"`  // absent if a backend pushed the message
 	Tags    map[string]string `json:"tags,omitempty"`
 	Name    string            `json:"name,omitempty"`
 	FirstID string            `json:"first_id,omitempty"` // absent unless the message is an edit
-}
-
-// listedSender is the client that published a ListedMessage.
-type listedSender struct {
-	User    string          `json:"user"`
-	Client  string          `json:"client"`
-	Info    json.RawMessage `json:"info,omitempty"`
-	KeyInfo json.RawMessage `json:"key_info,omitempty"`
 }
 
 // NewListedMessage returns m as the HTTP API lists it.
@@ -49,7 +41,7 @@ func NewListedMessage(m *message.Message) ListedMessage {
 		payload = m.AppendPayload(nil)
 	}
 	switch isText := utf8.Valid(payload); {
-	case isText && json.Valid(payload):
+	case isText && message.IsJSON(payload):
 		v.Type, v.Payload = "json", payload
 	case isText:
 		text := string(payload)
@@ -71,7 +63,7 @@ func NewListedMessage(m *message.Message) ListedMessage {
 	if m.Meta != nil {
 		v.Tags, v.Name = m.Meta.Tags, m.Meta.Name
 		if s := m.Meta.Sender; s != nil {
-			v.Sender = &listedSender{s.User, s.Client, json.RawMessage(s.Info), json.RawMessage(s.KeyInfo)}
+			v.Sender = s.AppendJSON(nil)
 		}
 	}
 	return v
@@ -126,7 +118,10 @@ func parseListQuery(q url.Values) (listQuery, error) {
 // maximum ID, so that the caller can add 1 without overflow.
 func parseID(name, s string) (int64, error) {
 	id, err := message.ParseID(s)
-	if err != nil || id == math.MaxInt64 {
+	if err != nil {
+		return 0, BadParameter("%s is the id of a message: %v", name, err)
+	}
+	if id == math.MaxInt64 {
 		return 0, BadParameter("%s is the id of a message, such as 1797964219429-7236, not %q", name, s)
 	}
 	return id, nil

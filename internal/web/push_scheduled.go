@@ -41,7 +41,10 @@ func NewScheduledPush(p *message.Push) ScheduledPush {
 		v.WakeAfter = new(int64(max(p.WakeAfter, 0) / time.Second))
 	}
 	if p.Meta != nil {
-		v.Tags, v.Replace, v.Phone = p.Meta.Tags, p.Meta.Name, json.RawMessage(p.Meta.Phone)
+		v.Tags, v.Replace = p.Meta.Tags, p.Meta.Name
+		if p.Meta.Phone != "" {
+			v.Phone = message.AppendValue(nil, []byte(p.Meta.Phone))
+		}
 	}
 	return v
 }

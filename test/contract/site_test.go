@@ -28,6 +28,7 @@ const (
 // settings holds the ways in which the node of a scenario differs from the usual one.
 type settings struct {
 	lines        string // further lines of the configuration file
+	namespaces   string // further tables [[namespace]]
 	store        storeKind
 	storeTimeout string // the default is two minutes
 	binary       string // the default is the current gopush
@@ -220,7 +221,7 @@ events = %[3]t
 		fmt.Fprintf(&b, "[[namespace]]\nprefix = %q\nsubscribe = %q\nhistory = %q\npresence = %q\npublish = %q\n", f[0], f[1], f[2], f[3], f[4])
 		b.WriteString("deltas = true\nstream_stop = true\nstream_poll_timeout = \"10m\"\n")
 	}
-	return []byte(b.String())
+	return []byte(b.String() + s.namespaces)
 }
 
 // reload returns the event that changes the node's settings.

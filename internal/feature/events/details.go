@@ -11,6 +11,11 @@ import (
 // mobile notification of Apple (APNs) or Google (FCM) has room for 4,096 bytes.
 const maxPayloadBytes = 2048
 
+// maxPayloadDepth is the deepest nesting of a payload that an event includes. Events travel in
+// batches, so a single one that the backend cannot parse would hold up all others. The parser of
+// .NET stops at 64 levels, and that of Ruby at 100.
+const maxPayloadDepth = 50
+
 // Details holds the JSON fields of an event that describe the unacknowledged message.
 type Details struct {
 	// Version is the ID of the edit, if the message is edited.
@@ -38,8 +43,10 @@ func Describe(m *message.Message) Details {
 	switch {
 	case !utf8.Valid(m.Payload):
 	case len(m.Payload) <= maxPayloadBytes:
-		if text := m.AppendMsg(nil); json.Valid(text) {
+		if text := m.AppendMsg(nil); message.IsJSONWithin(text, maxPayloadDepth) {
 			d.Msg = text
+		} else {
+			d.Preview = string(m.Payload)
 		}
 	case m.Form == message.Opaque:
 		end := maxPayloadBytes

@@ -58,12 +58,15 @@ func (f partFormat) Append(dst []byte, key string, m *message.Message) []byte {
 // appendPart appends a push with the part that the function "part" appends. The SDKs pass it to the
 // handler of the event "message".
 func (f format) appendPart(dst []byte, part func(dst []byte) []byte) []byte {
-	if f != frameJSON {
+	if f.isProtobuf() {
 		return f.appendReply(dst, &reply{Push: &push{Message: &messagePush{append(part([]byte(`{"stream":`)), '}')}}})
 	}
-	// The usual format skips appendReply, which would scan and copy the data again.
+	if f == eventJSON {
+		dst = append(dst, "data: "...)
+	}
+	// appendReply would scan and copy the data again, and its encoder limits the nesting.
 	line := part(append(dst, `{"push":{"message":{"data":{"stream":`...))
-	return append(message.EscapeLineBreaks(line, len(dst)), "}}}}\n"...)
+	return f.appendSeparator(append(message.EscapeLineBreaks(line, len(dst)), "}}}}"...))
 }
 
 var _ gateway.StreamReading = (*Protocol)(nil)

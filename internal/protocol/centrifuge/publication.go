@@ -47,13 +47,7 @@ func (f format) data(data []byte) json.RawMessage {
 	if len(data) == 0 || f.isProtobuf() {
 		return data
 	}
-	return appendValue(nil, data)
-}
-
-// appendValue appends data as one JSON value in valid UTF-8.
-func appendValue(dst, data []byte) []byte {
-	m := message.Message{Payload: data}
-	return m.AppendMsg(dst)
+	return message.AppendValue(nil, data)
 }
 
 // publication converts m for use in an answer.
@@ -119,10 +113,10 @@ func appendClientInfo(dst []byte, s *message.Sender) []byte {
 	dst = appendString(append(dst, `{"user":`...), s.User)
 	dst = appendString(append(dst, `,"client":`...), s.Client)
 	if s.Info != "" {
-		dst = appendValue(append(dst, `,"conn_info":`...), []byte(s.Info))
+		dst = message.AppendValue(append(dst, `,"conn_info":`...), []byte(s.Info))
 	}
 	if s.KeyInfo != "" {
-		dst = appendValue(append(dst, `,"chan_info":`...), []byte(s.KeyInfo))
+		dst = message.AppendValue(append(dst, `,"chan_info":`...), []byte(s.KeyInfo))
 	}
 	return append(dst, '}')
 }

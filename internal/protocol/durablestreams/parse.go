@@ -15,6 +15,7 @@ import (
 
 	"gopush/internal/base/timetext"
 	"gopush/internal/feature/streams"
+	"gopush/internal/message"
 	"gopush/internal/web"
 )
 
@@ -39,7 +40,11 @@ func parseNumber(name, text string, limit int64) (int64, error) {
 // parseSeconds accepts only a whole number, as the protocol demands for a TTL.
 func parseSeconds(name, text string) (time.Duration, error) {
 	n, err := parseNumber(name, text, maxSeconds)
-	return time.Duration(n) * time.Second, err
+	d := time.Duration(n) * time.Second
+	if mistake := timetext.CheckNotTime(name, d); mistake != nil {
+		return 0, badHeader("%v", mistake)
+	}
+	return d, err
 }
 
 // isTrue reports whether a header is set. The protocol says to ignore all values but "true".
@@ -67,6 +72,9 @@ func parseCreate(h http.Header, writerTimeout time.Duration) (c streams.Create, 
 		if !ok || timeout > maxSeconds*time.Second {
 			return c, badHeader("%s is %.50q; it must be a number of seconds from 0 to %d, or a duration such as 30s", headerWriterTimeout, text, int64(maxSeconds))
 		}
+		if err := timetext.CheckNotTime(headerWriterTimeout, timeout); err != nil {
+			return c, badHeader("%v", err)
+		}
 	}
 	c.Fork, err = parseFork(h)
 	if c.Fork == nil {
@@ -92,7 +100,7 @@ func parseExpiry(h http.Header, s *streams.Settings) (err error) {
 	case at != "":
 		s.ExpiresAt, err = timetext.ParseTime(at)
 		if err != nil || s.ExpiresAt.Unix() <= 0 {
-			return badHeader("%s is %.50q; it must be a time after 1970 in RFC 3339, such as 2030-01-31T12:00:00Z", headerExpiresAt, at)
+			return badHeader("%s is %.50q; it must be a time after 1970 with an offset (RFC 3339), such as 2030-01-31T12:00:00Z", headerExpiresAt, at)
 		}
 	}
 	return err
@@ -167,8 +175,10 @@ func checkJSON(body []byte) error {
 	switch {
 	case !utf8.Valid(body):
 		return web.BadBody("the body is not UTF-8, which JSON must be")
-	case json.Valid(body):
+	case message.IsJSON(body):
 		return nil
+	case json.Valid(body):
+		return web.BadBody("the body is nested more than %d levels deep, which many readers cannot parse", message.MaxDepth)
 	case bytes.HasPrefix(body, []byte("\uFEFF")):
 		return web.BadBody("the body begins with a byte order mark, which JSON does not allow")
 	}

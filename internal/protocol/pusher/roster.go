@@ -41,7 +41,7 @@ func parseInfo(value json.RawMessage) (string, error) {
 // is the connection's identity.
 func (c *client) memberOf(identity message.Identity, channelData text) (*gateway.Member, error) {
 	if channelData == "" && identity.User != "" {
-		return &gateway.Member{User: identity.User, Info: identity.Info}, nil
+		return &gateway.Member{User: identity.User, Info: toValue(identity.Info)}, nil
 	}
 	if channelData == "" {
 		return nil, errors.New("a presence channel needs channel_data with a user_id, or a connection that has signed in")
@@ -58,7 +58,16 @@ func (c *client) memberOf(identity message.Identity, channelData text) (*gateway
 		return nil, fmt.Errorf("user_id in channel_data: %w", err)
 	}
 	info, err := parseInfo(data.UserInfo)
-	return &gateway.Member{User: c.app.UserOf(id), Info: info}, err
+	return &gateway.Member{User: c.app.UserOf(id), Info: toValue(info)}, err
+}
+
+// toValue converts the info of a member as a payload is converted, because every other member must
+// be able to parse it.
+func toValue(info string) string {
+	if info == "" {
+		return ""
+	}
+	return string(message.AppendValue(nil, []byte(info)))
 }
 
 // appendMembers appends the data of the confirmation of a presence channel.

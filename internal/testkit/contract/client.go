@@ -141,6 +141,12 @@ func (c *Client) Has(text string) bool {
 	return slices.ContainsFunc(frames, contains)
 }
 
+// Frames returns what the connection of the last request has received so far.
+func (c *Client) Frames() []string {
+	frames, _, _ := c.received()
+	return frames
+}
+
 // HasEnded reports whether the client knows that its last request will deliver nothing more.
 func (c *Client) HasEnded() bool {
 	frames, since, isClosed := c.received()
