@@ -111,9 +111,11 @@ func (e *explainer) serveWhy(r *http.Request) (any, error) {
 	}
 	page := outcomePage{limit: limit, before: math.MaxInt64}
 	if q.Has("before") {
-		page.before, err = message.ParseID(q.Get("before"))
-		if err != nil || q.Has("id") {
-			return nil, web.BadParameter("before is a message ID, such as 1797964219429-7236, and cannot be combined with id")
+		if q.Has("id") {
+			return nil, web.BadParameter("before cannot be combined with id")
+		}
+		if page.before, err = message.ParseID(q.Get("before")); err != nil {
+			return nil, web.BadParameter("before is a message ID: %v", err)
 		}
 	}
 	if !q.Has("id") {
@@ -121,7 +123,7 @@ func (e *explainer) serveWhy(r *http.Request) (any, error) {
 	}
 	id, err := message.ParseID(q.Get("id"))
 	if err != nil {
-		return nil, web.BadParameter("id is a message ID, such as 1797964219429-7236")
+		return nil, web.BadParameter("id is a message ID: %v", err)
 	}
 	return e.explain(r.Context(), key, q.Get("user"), id)
 }

@@ -69,6 +69,9 @@ func PublicConsole(cfg Config, page *ConsoleSettings, next http.Handler) http.Ha
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch path := r.URL.EscapedPath(); {
+		case path == consolePrefix && r.Method != http.MethodGet && r.Method != http.MethodHead:
+			// A library would follow a redirect with GET, and take the page for a successful push.
+			h.notFound.ServeHTTP(w, r)
 		case path == consolePrefix:
 			// The location is relative, because a proxy may have removed a prefix of its own.
 			w.Header().Set("Location", "."+consolePrefix+"/")

@@ -24,6 +24,9 @@ func parseSeconds(name, text string, refuse func(string, ...any) *Error) (time.D
 		// The copy keeps text from escaping, so that a valid value needs no allocation.
 		return 0, refuse("%s is a number of seconds from 0 to 4294967295, or a duration such as 90s or 2h, but not %.40q", name, strings.Clone(text))
 	}
+	if err := timetext.CheckNotTime(name, d); err != nil {
+		return 0, refuse("%v", err)
+	}
 	return d, nil
 }
 

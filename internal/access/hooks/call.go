@@ -112,7 +112,10 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 	defer pending.Dec()
 	body, err := c.exchange(ctx, kind, from, &r)
 	if err == nil {
-		err = parseAnswer(body, read)
+		err = parseAnswer(body, func(r *result) error {
+			c.warnAboutDuration(kind, r)
+			return read(r)
+		})
 		if err != nil && !errors.Is(err, ErrRefused) {
 			err = &failure{kind, resultBadAnswer, "sent an invalid answer", err}
 		}
@@ -137,6 +140,15 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 	c.metrics.calls.WithLabelValues(kind.String(), outcome).Inc()
 	c.metrics.duration.WithLabelValues(kind.String()).Observe(time.Since(began).Seconds())
 	return err
+}
+
+// warnAboutDuration logs an expire_at that is too small to be a time. Access ends nevertheless, as
+// for any time in the past, because a backend may also use such a number to end it.
+func (c *Client) warnAboutDuration(kind Kind, r *result) {
+	if r != nil && r.ExpireAt.LooksLikeDuration() && c.hooks[kind].failureLog.Allow(time.Second) {
+		c.log.Warn("a hook's expire_at looks like a duration, so access ends immediately; give seconds since 1970",
+			"hook", kind.String(), "expire_at", int64(r.ExpireAt))
+	}
 }
 
 // logFailure logs at most one failure of each hook per second.

@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -62,7 +63,8 @@ func (p *Page) Truncate(n int) {
 }
 
 // Inbox returns a page of the messages of a key, newest first, with the counts of the read marker
-// h. It creates no position. The query must have passed its method Check.
+// h. It creates no position. The query must have passed its method Check. The error may match
+// message.ErrNotIssued.
 func (s *Service) Inbox(ctx context.Context, g grant.Grant, h message.Holder, q Query) (Page, error) {
 	return grant.Use(g, Rights, func(key string) (Page, error) {
 		receipt, err := s.cfg.Positions.Load(ctx, g, h)
@@ -71,7 +73,7 @@ func (s *Service) Inbox(ctx context.Context, g grant.Grant, h message.Holder, q 
 		}
 		p := s.newPager(key, q, s.newReader(receipt))
 		page, err := p.read(ctx)
-		if err != nil {
+		if err = cmp.Or(err, checkNotTimes(p.outline.record.First, q.Before, q.IDs)); err != nil {
 			return Page{}, err
 		}
 		_, page.State = s.summarize(key, &p.reader, &p.outline, q.WantsForecast)

@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,6 +33,18 @@ func sortIDs(ids []ID) (sorted []int64) {
 	}
 	slices.Sort(sorted)
 	return slices.Compact(sorted)
+}
+
+// checkNotTimes applies message.CheckNotTime to the IDs of a request. The argument "single" may be
+// nil.
+func checkNotTimes(oldest int64, single *ID, ids []ID) (err error) {
+	if single != nil {
+		err = message.CheckNotTime(int64(*single), oldest)
+	}
+	for _, id := range ids {
+		err = cmp.Or(err, message.CheckNotTime(int64(id), oldest))
+	}
+	return err
 }
 
 func checkIDs(ids []ID) error {

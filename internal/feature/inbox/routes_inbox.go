@@ -51,7 +51,7 @@ func (h inboxHandlers) servePage(r *http.Request) (any, error) {
 	return struct {
 		Messages []row `json:"messages"`
 		Page
-	}{rows, page}, err
+	}{rows, page}, toWebError(err)
 }
 
 func parseInboxQuery(params url.Values) (Query, error) {

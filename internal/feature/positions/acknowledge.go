@@ -152,7 +152,7 @@ func (s *Service) Load(ctx context.Context, g grant.Grant, h message.Holder) (Re
 // CheckID asks the nodes. If the ID is valid, the position is the last stored ID.
 func (s *Service) CheckID(ctx context.Context, key string, id int64) (int64, error) {
 	info, err := s.cfg.Store.Info(ctx, key)
-	if err != nil || id <= info.Last {
+	if err = cmp.Or(err, message.CheckNotTime(id, info.First)); err != nil || id <= info.Last {
 		return id, err
 	}
 	for _, node := range []string{s.cfg.Nodes.Self(), ""} { // Ask this node first, and then all.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"gopush/internal/base/timetext"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
 )
@@ -129,6 +130,9 @@ func (a *xaddOptions) parseExpire(arg []byte) (problem string) {
 		return "ERR The EXPIRE argument must be 1 to 3153600000 seconds."
 	}
 	a.expire = time.Duration(seconds) * time.Second
+	if err := timetext.CheckNotTime("EXPIRE", a.expire); err != nil {
+		return "ERR " + err.Error()
+	}
 	return ""
 }
 
