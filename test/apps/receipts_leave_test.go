@@ -37,9 +37,8 @@ func TestMistakenAcknowledgementMarksNothingAsRead(t *testing.T) {
 	expectAckRefused(t, testkit.DoHTTP(t, "POST", n.PublicURL("/v1/ack/room:1?id="+id+"&token="+ann), `{"device":"b"}`), 400, "bad_body")
 	expectAckAnswer(t, callAckRoute(n, "GET", "room:1", ann), "0-0", 1)
 	milliseconds, _, _ := strings.Cut(id, "-")
-	if got := callAckRoute(n, "POST", "room:1?id="+milliseconds, ann); !strings.Contains(got.Body, `"unread":1`) {
-		t.Errorf("acknowledging the first part of an ID answers %d %s, want 1 unread message", got.Status, got.Body)
-	}
+	expectAckRefused(t, callAckRoute(n, "POST", "room:1?id="+milliseconds, ann), 400, "bad_id")
+	expectAckAnswer(t, callAckRoute(n, "GET", "room:1", ann), "0-0", 1)
 }
 
 func TestWhyNamesTheNotificationOfALaterMessage(t *testing.T) {
