@@ -145,14 +145,16 @@ func (s *Service) Load(ctx context.Context, g grant.Grant, h message.Holder) (Re
 	return newReceipt(h, state.current, state.marks), nil
 }
 
-// CheckID returns the position that results from acknowledging id, or message.ErrNotIssued.
+// CheckID returns the position that results from acknowledging id. The error matches
+// message.ErrNotIssued if id is too high, or is a Unix time.
 //
 // A client cannot tell which messages were stored, so it may acknowledge an unstored message, whose
 // ID is above the last stored ID. Only the nodes that have emitted that message know its ID, so
 // CheckID asks the nodes. If the ID is valid, the position is the last stored ID.
 func (s *Service) CheckID(ctx context.Context, key string, id int64) (int64, error) {
 	info, err := s.cfg.Store.Info(ctx, key)
-	if err = cmp.Or(err, message.CheckNotTime(id, info.First)); err != nil || id <= info.Last {
+	err = cmp.Or(err, message.CheckNotTime(id, info.First))
+	if err != nil || id <= info.Last {
 		return id, err
 	}
 	for _, node := range []string{s.cfg.Nodes.Self(), ""} { // Ask this node first, and then all.
