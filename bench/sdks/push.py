@@ -11,7 +11,6 @@ from typing import Any
 
 import redis
 import redis.asyncio
-
 from gopush import AsyncGopush, Gopush
 
 DATA = "x" * 126
