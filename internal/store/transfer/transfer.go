@@ -19,7 +19,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -166,7 +165,7 @@ func (c *copier) isTargetFree(ctx context.Context) (bool, error) {
 func (c *copier) copy(ctx context.Context) (Result, error) {
 	bounds := store.Bounds{Since: c.source.Since, IDLimit: max(c.source.IDLimit, c.target.IDLimit)}
 	// The version tells this run from another one that starts meanwhile.
-	mark := store.Item{Set: store.CopyMarkSet, Value: strconv.AppendInt(nil, bounds.IDLimit, 10)} // 0.12.0 reads the value.
+	mark := store.Item{Set: store.CopyMarkSet}
 	if c.target.Mark != nil {
 		mark.Version = c.target.Mark.Version + 1
 		c.Progress(Clearing, Counts{})

@@ -38,7 +38,7 @@ BEGIN
     IF NOT FOUND OR p_mid <= r.last OR p_prev NOT IN (-1, r.last) THEN
         RETURN NULL;
     END IF;
-    IF r.length >= p_keep AND gopush.has_shared_group_v1(p_key) THEN
+    IF r.length >= p_keep AND gopush.may_spare_v1(p_key) THEN
         RETURN NULL;
     END IF;
 

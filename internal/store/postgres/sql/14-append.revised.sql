@@ -2,10 +2,10 @@
 -- function stores the entries up to the first one that it must refuse, and returns how many it has
 -- stored.
 --
--- The data for store.Sparing is at the end of two arrays, because nodes of 0.12.0 call the same
--- function. p_keeps has a second element for each entry, which is how many messages the key may
--- keep for its shared groups. For each key whose messages were spared, prevs ends with the key's
--- index and its length.
+-- The data for store.Sparing is at the end of two arrays, where the nodes of the last release
+-- expect it too. p_keeps has a second element for each entry, which is how many messages the key
+-- may keep for its shared groups. For each key whose messages were spared, prevs ends with the
+-- key's index and its length.
 CREATE OR REPLACE FUNCTION gopush.append_v2(
     p_now bigint,
     p_idempotency_expires bigint,
@@ -54,7 +54,7 @@ DECLARE
     v_early_rows tid[]; v_early_times bigint[];
     -- The keys that have to be trimmed.
     v_full bytea[]; v_keeps bigint[]; v_higher_keeps bigint[]; v_min_ids bigint[];
-    v_keep bigint;
+    v_number integer; v_keep bigint;
 BEGIN
     IF cardinality(p_mids) = 1 AND p_counts[1] = 1 AND p_expires[1] < c_never
         AND gopush.stream_kind_v1(p_metas[1]) = 0
@@ -165,12 +165,12 @@ BEGIN
 
     IF v_full IS NOT NULL THEN
         FOR i IN 1 .. cardinality(v_full) LOOP
-            CONTINUE WHEN (v_higher_keeps[i] > v_keeps[i] AND gopush.has_shared_group_v1(v_full[i]))
-                IS NOT TRUE;
-            v_keep := gopush.spare_v1(v_full[i], v_keeps[i], v_higher_keeps[i]);
+            CONTINUE WHEN NOT (v_higher_keeps[i] > v_keeps[i] AND gopush.may_spare_v1(v_full[i]));
+            v_number := array_position(p_keys, v_full[i]);
+            v_keep := gopush.spare_v2(v_full[i], stored[v_number], v_keeps[i], v_higher_keeps[i]);
             IF v_keep > v_keeps[i] THEN
                 v_keeps[i] := v_keep;
-                prevs := prevs || ARRAY[array_position(p_keys, v_full[i]), v_keep];
+                prevs := prevs || ARRAY[v_number, v_keep];
             END IF;
         END LOOP;
         PERFORM gopush.cut_v1(v_full, v_keeps, v_min_ids, p_now, p_after_append => true);

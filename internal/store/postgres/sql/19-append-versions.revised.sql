@@ -128,10 +128,9 @@ BEGIN
             END IF;
             IF r.length > p_keeps[i] OR r.first < p_min_ids[i] THEN
                 v_keep := p_keeps[i];
-                IF p_keeps[cardinality(p_mids) + i] > v_keep
-                    AND gopush.has_shared_group_v1(p_keys[k])
-                THEN
-                    v_keep := gopush.spare_v1(p_keys[k], v_keep, p_keeps[cardinality(p_mids) + i]);
+                IF p_keeps[cardinality(p_mids) + i] > v_keep AND gopush.may_spare_v1(p_keys[k]) THEN
+                    v_keep := gopush.spare_v2(
+                        p_keys[k], 1, v_keep, p_keeps[cardinality(p_mids) + i]);
                 END IF;
                 IF v_keep > p_keeps[i] THEN
                     v_spared := v_spared || ARRAY[k, v_keep];
