@@ -271,7 +271,7 @@ groups:
         annotations:
           summary: 'A consumer group is far behind, and {{ $labels.instance }} will remove messages that it has not acknowledged'
           description: >-
-            "gopush top" names the key. Start more workers, or remove an abandoned group with XGROUP DESTROY. XINFO GROUPS shows which group is behind. To keep a longer backlog, set max_stored in the key's namespace.
+            "gopush top" names the key. Start more workers, or remove an abandoned group with XGROUP DESTROY. XINFO GROUPS shows which group is behind. One unacknowledged message also keeps all later ones, and XPENDING shows it. To keep a longer backlog, set max_stored in the key's namespace.
           manual: docs/features/redis.md#the-backlog-of-workers
 
       - alert: GopushWebpushFails

@@ -1,10 +1,11 @@
 package store
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"gopush/internal/message"
 )
@@ -31,11 +32,9 @@ type Sparing struct {
 type longBacklog struct {
 	key    string
 	length int
-	at     time.Time
+	// isQuiet means that Recheck has seen this report before, so no append has renewed it since.
+	isQuiet bool
 }
-
-// backlogReportTime is how long a long backlog is reported if its key gets no further append.
-const backlogReportTime = time.Hour
 
 // SetLimit sets the higher limit, with effect from each key's next append. 0 turns sparing off.
 func (s *Sparing) SetLimit(n int) { s.limit.Store(int64(n)) }
@@ -60,18 +59,72 @@ func ReadsGroups(groups, added int64) bool { return added%(groups/16+1) == 0 }
 // otherwise 0. A store calls it for each key that it has appended to.
 func (s *Sparing) Note(key string, length int) {
 	if length > 0 && length > s.Limit()/4 {
-		s.backlog.Store(&longBacklog{key, length, time.Now()})
+		s.backlog.Store(&longBacklog{key: key, length: length})
 	} else if b := s.backlog.Load(); b != nil && b.key == key {
 		s.backlog.CompareAndSwap(b, nil)
 	}
 }
 
 // Err returns an error that names a key whose backlog has reached a quarter of the higher limit, or
-// nil if the recent appends have found none.
+// nil if the appends have found none, or Recheck has found that it is gone.
 func (s *Sparing) Err() error {
 	b, limit := s.backlog.Load(), s.Limit()
-	if b == nil || limit == 0 || time.Since(b.at) > backlogReportTime {
+	if b == nil || limit == 0 {
 		return nil
 	}
 	return fmt.Errorf("the key %q had %d messages after its last push, and loses the oldest above %d", b.key, b.length, limit)
+}
+
+// Recheck ends the report of Err if the workers have caught up, or their group is gone. The caller
+// calls it periodically. It reads b only if the key has had no append since the previous call,
+// because each append corrects the report itself.
+func (s *Sparing) Recheck(ctx context.Context, b Backend) error {
+	report := s.backlog.Load()
+	if report == nil {
+		return nil
+	}
+	if !report.isQuiet {
+		s.backlog.CompareAndSwap(report, &longBacklog{key: report.key, length: report.length, isQuiet: true})
+		return nil
+	}
+
+	isLong, err := hasBacklogAbove(ctx, b, report.key, s.Limit()/4)
+	if err != nil && !errors.Is(err, message.ErrNoKey) {
+		return err
+	}
+	if !isLong {
+		s.backlog.CompareAndSwap(report, nil)
+	}
+	return nil
+}
+
+// hasBacklogAbove reports whether the shared groups of key hold back more than n messages. A store
+// cannot cheaply count the messages after a pending one in the middle of the key, so those are
+// overlooked. That is harmless, because only an append removes messages, and it counts exactly.
+func hasBacklogAbove(ctx context.Context, b Backend, key string, n int) (bool, error) {
+	info, err := b.UnexpiredInfo(ctx, key)
+	if err != nil || info.Length <= n {
+		return false, err
+	}
+	groups, err := b.GroupsOf(ctx, key)
+	if err != nil {
+		return false, err
+	}
+
+	for _, g := range groups {
+		if !IsSharedGroup(g.Name) {
+			continue
+		}
+		if int(g.Lag)+g.Pending > n {
+			return true, nil
+		}
+		if g.Pending == 0 {
+			continue
+		}
+		oldest, err := b.PendingRange(ctx, key, g.Name, message.PendingFilter{From: info.First, To: info.First, Count: 1})
+		if err != nil || len(oldest) > 0 {
+			return true, err
+		}
+	}
+	return false, nil
 }

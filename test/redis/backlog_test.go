@@ -47,10 +47,19 @@ func TestLongBacklogIsAProblemBeforeItIsTrimmed(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--store", "memory")
-	if got := addJobs(t, testkit.NewBlockingClient(t, n), "jobs", 26_000); got != 26_000 {
+	c := testkit.NewBlockingClient(t, n)
+	if got := addJobs(t, c, "jobs", 26_000); got != 26_000 {
 		t.Errorf("the key has %d jobs, want all 26000", got)
 	}
 	n.ExpectProblems("group_backlog_long")
+
+	// The node needs up to 20 seconds to notice this, because no push follows.
+	if err := c.XGroupDestroy(t.Context(), "jobs", "workers").Err(); err != nil {
+		t.Fatal(err)
+	}
+	if !testkit.PollFor(20*time.Second+testkit.WaitTimeout, func() bool { return n.MetricValue("gopush_group_backlog_long") == 0 }) {
+		t.Error("the problem outlasts the backlog")
+	}
 }
 
 // The loop of the manual reads without COUNT. Half of the jobs are pending at the start, as after a

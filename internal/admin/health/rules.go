@@ -97,7 +97,7 @@ func resourceRules() []rule {
 		}, {
 			"group_backlog_long", 0,
 			atLevel(Warning, detectFailure("gopush_group_backlog_long", "A consumer group is far behind, and {node} will remove messages that it has not acknowledged")),
-			"Start more workers, or remove an abandoned group with XGROUP DESTROY. XINFO GROUPS shows which group is behind. To keep a longer backlog, set max_stored in the key's namespace.",
+			"Start more workers, or remove an abandoned group with XGROUP DESTROY. XINFO GROUPS shows which group is behind. One unacknowledged message also keeps all later ones, and XPENDING shows it. To keep a longer backlog, set max_stored in the key's namespace.",
 		}, {
 			"memory_near_limit", 0, atLevel(Warning, detectMemoryLimit),
 			`Run "gopush connections --slow" to list the slow clients. Raise max_memory_bytes if the machine has more memory, or lower max_pending_bytes.`,

@@ -15,6 +15,7 @@ func sparingTests() map[string]func(*testing.T, Open) {
 		"sparing/until acknowledged":   testSparingUntilAcknowledged,
 		"sparing/abandoned group":      testSparingOfAbandonedGroup,
 		"sparing/long backlog":         testSparingOfLongBacklog,
+		"sparing/end of the report":    testSparingReportEndsWithTheBacklog,
 		"sparing/chosen limits win":    testSparingYieldsToChosenLimits,
 		"sparing/other keys":           testSparingIgnoresOtherKeys,
 		"sparing/removed pending":      testSparingIgnoresRemovedMessages,
@@ -111,6 +112,48 @@ func testSparingOfAbandonedGroup(t *testing.T, open Open) {
 	f.mustAppend(f.entry("k", 30, 29, time.Hour))
 	f.wantSpan("without the group", 28, 30)
 	wantReport("without the group", "<nil>")
+}
+
+func testSparingReportEndsWithTheBacklog(t *testing.T, open Open) {
+	for _, test := range []struct {
+		name       string
+		change     func(*testing.T, *fixture)
+		isReported bool
+	}{
+		{"no worker", func(*testing.T, *fixture) {}, true},
+		{"slow worker", func(_ *testing.T, f *fixture) { f.work("g", 2, -1) }, true},
+		{"one stuck job", func(_ *testing.T, f *fixture) { f.work("g", 10, 0) }, true},
+		{"nearly done", func(_ *testing.T, f *fixture) { f.work("g", 8, 7) }, false},
+		{"done", func(_ *testing.T, f *fixture) { f.work("g", 10, -1) }, false},
+		{"expired", func(_ *testing.T, f *fixture) { f.clock.advance(2 * time.Hour) }, false},
+		{"group destroyed", func(t *testing.T, f *fixture) {
+			if _, err := f.s.DestroyGroup(f.ctx, "k", "g"); err != nil {
+				t.Fatal(err)
+			}
+		}, false},
+		{"key deleted", func(t *testing.T, f *fixture) {
+			if _, err := f.s.Delete(f.ctx, "k"); err != nil {
+				t.Fatal(err)
+			}
+		}, false},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			f := newSparingFixture(t, open, 20, "g", "phone"+store.UserSeparator+"ada")
+			f.mustAppend(f.chain("k", 0, 9, time.Hour)...)
+			if f.s.Sparing().Err() == nil {
+				t.Fatal("the backlog is not reported")
+			}
+			test.change(t, f)
+			for range 2 {
+				if err := f.s.Sparing().Recheck(f.ctx, f.s); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := f.s.Sparing().Err(); (err != nil) != test.isReported {
+				t.Errorf("Err() = %v, want a report: %v", err, test.isReported)
+			}
+		})
+	}
 }
 
 func testSparingOfLongBacklog(t *testing.T, open Open) {
