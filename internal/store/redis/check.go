@@ -111,8 +111,8 @@ func (m *monitor) checkServer(ctx context.Context) error {
 		return err
 	}
 	m.topology.refreshMasters(ctx)
-	settings := m.readSettings(ctx)
-	if err := m.checkSettings(ctx, settings); err != nil {
+	settings, err := m.checkSettings(ctx)
+	if err != nil {
 		return err
 	}
 	// If Redis refuses to run the check, the store may still be readable, so continue. CheckWrites

@@ -29,8 +29,8 @@ func Probe(ctx context.Context, cfg Config) ([]store.Finding, error) {
 	if err := m.checkWithoutWriting(ctx); err != nil {
 		return nil, describeOpenError(&cfg, err)
 	}
-	settings := m.readSettings(ctx)
-	if err := m.checkSettings(ctx, settings); err != nil {
+	settings, err := m.checkSettings(ctx)
+	if err != nil {
 		return nil, err
 	}
 	m.useProbeScripts()

@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -89,7 +90,7 @@ func TestSettingsThatChangeUnderARunningStoreAreReported(t *testing.T) {
 
 func TestFailoverNeedsAChoiceOfWaiting(t *testing.T) {
 	t.Parallel()
-	choices := []string{"redis.wait_replicas = 1", "redis.wait_replicas = 0"}
+	choices := []string{"redis.wait_replicas = 1", "two replicas per master", "redis.wait_replicas = 0"}
 	t.Run("Sentinel", func(t *testing.T) {
 		t.Parallel()
 		sentinel := server.StartSentinels(t, server.StartRedis(t), 1, 0)[0]
@@ -114,7 +115,9 @@ func TestFailoverNeedsAChoiceOfWaiting(t *testing.T) {
 		for _, replica := range cluster.Replicas {
 			replica.Kill()
 		}
-		wantRefusal(t, cfg, choices...)
+		for range 10 { // The client library still lists the replicas, and picks servers at random.
+			wantRefusal(t, cfg, choices...)
+		}
 		cfg.IsWaitUnset = false
 		wantRefusal(t, cfg)
 	})
@@ -122,4 +125,73 @@ func TestFailoverNeedsAChoiceOfWaiting(t *testing.T) {
 		t.Parallel()
 		wantRefusal(t, redis.Config{Addresses: server.StartStableRedisCluster(t, false).Addrs(), IsWaitUnset: true})
 	})
+}
+
+func TestHostThatForbidsConfigIsCheckedThroughInfo(t *testing.T) {
+	t.Parallel()
+	const durable = "--appendonly yes --appendfsync always "
+	for _, test := range []struct{ name, args, seen string }{
+		{"no log on disk", "--appendonly no", "appendonly no"},
+		{"evicts", durable + "--maxmemory 100mb --maxmemory-policy volatile-lru", "maxmemory-policy volatile-lru"},
+		{"durable", durable + "--maxmemory 100mb", ""},
+		{"hides INFO too", "--appendonly no --rename-command INFO HIDDENINFO", ""},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
+			srv := server.StartRedis(t, strings.Fields("--rename-command CONFIG HIDDENCONFIG "+test.args)...)
+			cfg := redis.Config{Addresses: []string{srv.Addr}, RequireDurable: true}
+			if test.seen != "" {
+				wantRefusal(t, cfg, "has "+test.seen+",", "settings of its host", "redis.allow_loss = true", "must then still be noeviction")
+				if _, err := redis.Probe(t.Context(), cfg); strings.Contains(fmt.Sprint(err), "CONFIG SET") {
+					t.Errorf("the refusal advises a forbidden command: %v", err)
+				}
+				cfg.RequireDurable = false
+			}
+			wantRefusal(t, cfg)
+		})
+	}
+}
+
+func TestReplicaOfSentinelMustBeDurable(t *testing.T) {
+	t.Parallel()
+	master := server.StartRedis(t, "--appendonly", "yes", "--appendfsync", "always")
+	replica := server.StartRedisReplica(t, master, "--appendonly", "yes", "--appendfsync", "always")
+	sentinel := server.StartSentinels(t, master, 1, 1)[0]
+	cfg := redis.Config{Addresses: []string{sentinel.Addr}, SentinelMaster: server.SentinelMaster, RequireDurable: true}
+	running, c := mustOpen(t, cfg), rawClient(t, replica.Addr)
+
+	send(t, c, "CONFIG", "SET", "appendfsync", "no")
+	wantRefusal(t, cfg, "redis at "+replica.Addr+" (a replica) has appendfsync no,")
+	running.RefreshSettings(t.Context())
+	if f, _ := running.UnsafeSettings(); !strings.Contains(f.Problem, replica.Addr) {
+		t.Errorf("UnsafeSettings() = %q, want the address of the replica", f)
+	}
+
+	send(t, c, "CONFIG", "SET", "replica-priority", "0") // It can no longer become the master.
+	wantRefusal(t, cfg)
+
+	// The master still lists the replica, but the node cannot log in there.
+	send(t, c, "CONFIG", "SET", "replica-priority", "100", "requirepass", "another")
+	wantRefusal(t, cfg)
+	replica.Kill()
+	wantRefusal(t, cfg)
+}
+
+func TestReplicaOfRedisClusterMustBeDurable(t *testing.T) {
+	t.Parallel()
+	cluster := server.StartStableRedisCluster(t, true)
+	for _, addr := range cluster.Addrs() {
+		send(t, rawClient(t, addr), "CONFIG", "SET", "appendonly", "yes", "appendfsync", "always")
+	}
+	cfg := redis.Config{Addresses: []string{cluster.Masters[0].Addr}, RequireDurable: true}
+	wantRefusal(t, cfg)
+
+	replica := cluster.Replicas[0]
+	send(t, rawClient(t, replica.Addr), "CONFIG", "SET", "appendfsync", "no")
+	eventually(t, "the replica is refused", func() bool {
+		_, err := redis.Probe(t.Context(), cfg)
+		return strings.Contains(fmt.Sprint(err), replica.Addr+" (a replica) has appendfsync no")
+	})
+	replica.Kill()
+	wantRefusal(t, cfg)
 }
