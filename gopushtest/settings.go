@@ -11,6 +11,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"gopush/internal/config"
+	"gopush/internal/config/stores"
 )
 
 // defaults suit a small node that shares its process, and that stops without waiting for clients.
@@ -55,7 +56,7 @@ func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
 		}
 	}
 	all["public"], all["admin"], all["ops"], all["data"] = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", filepath.Join(dir, "data")
-	switch ours := "gopushtest:" + apiKey; theirs := all["api_keys"].(type) {
+	switch ours := stores.TestKeyName + ":" + apiKey; theirs := all["api_keys"].(type) {
 	case nil:
 		all["api_keys"] = ours
 	case string:
@@ -66,6 +67,7 @@ func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
 	if file := all["jwt.hmac_secret_file"]; all["jwt.hmac_secret"] == nil && (file == nil || file == "") {
 		all["jwt.hmac_secret"] = rand.Text() + rand.Text()
 	}
+	all.separateData(apiKey)
 	file := filepath.Join(dir, "gopush.toml")
 	text, err := toml.Marshal(all)
 	if err == nil {
@@ -87,6 +89,22 @@ func (v values) hasKeyForJWTs() bool {
 		}
 	}
 	return false
+}
+
+// separateData gives the node its own data in Redis or PostgreSQL, unless the settings choose a
+// prefix or a schema. The node removes that data when it stops.
+func (v values) separateData(apiKey string) {
+	prefix, schema := stores.TestNames(apiKey)
+	hasDefaultSchema := v["store"] == "postgres" && v["postgres.schema"] == nil
+	switch {
+	case v["store"] == "redis" && v["redis.prefix"] == nil:
+		v["redis.prefix"] = prefix
+	case hasDefaultSchema && v["postgres.outbox"] != true:
+		v["postgres.schema"] = schema
+	case hasDefaultSchema && v["cluster.registry"] == nil:
+		// The app's SQL names the schema of the outbox, so only the messages can move.
+		v["store"] = "pebble"
+	}
 }
 
 // merge adds the values of a TOML table, whose names get the given prefix.

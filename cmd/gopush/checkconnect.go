@@ -31,7 +31,7 @@ func checkDatabases(ctx context.Context, w io.Writer, cfg *config.Config) error 
 	}
 	if cfg.PostgresOutbox {
 		errs = append(errs, report.check(ctx, "outbox", func(ctx context.Context) ([]store.Finding, error) {
-			return outbox.Probe(ctx, cfg.Postgres())
+			return outbox.Probe(ctx, cfg.Postgres(), stores.OutboxReader(cfg))
 		}))
 	}
 	return errors.Join(errs...)

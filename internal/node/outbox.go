@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"time"
 
+	"gopush/internal/access/fingerprints"
 	"gopush/internal/config"
+	"gopush/internal/config/stores"
 	"gopush/internal/feature/outbox"
 	"gopush/internal/feature/schedule"
 	"gopush/internal/store/pg"
@@ -30,6 +32,7 @@ func (n *core) openOutbox(cfg *config.Config, keys *keyService, schedules *sched
 		DB: db, Nodes: n.peers(), Publish: keys.Publish, Items: n.storage.store,
 		Limits: n.settings.outboxLimits, Namespaces: n.settings.namespaces, Stats: stats, Log: log,
 		ErasedAt: n.keyErasedAt, Delete: keys.Delete, Retract: schedules.Retract, Now: time.Now,
+		Node: func() fingerprints.Node { return stores.OutboxReader(n.settings.config()) },
 	})
 	n.undo = append(n.undo, db.Close)
 	n.tasks = append(n.tasks, func(ctx context.Context) {

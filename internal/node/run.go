@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"gopush/internal/config/stores"
 )
 
 // Run serves until ctx ends, and then shuts the node down. It first drains the node, which keeps
@@ -57,7 +59,7 @@ func (n *Node) Run(ctx context.Context) error {
 	cluster.Wait()
 	stopHub()
 	hub.Wait()
-	return errors.Join(n.storage.store.Close(), n.faults.close())
+	return errors.Join(n.storage.store.Close(), n.faults.close(), stores.RemoveTestData(ctx, n.settings.config()))
 }
 
 // finishRequests waits for the requests in progress, both in the event loops and in net/http. After

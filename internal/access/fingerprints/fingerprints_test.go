@@ -3,6 +3,7 @@ package fingerprints_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"reflect"
 	"strings"
 	"sync/atomic"
@@ -70,7 +71,9 @@ func nodeWith(words string) (n fingerprints.Node) {
 	for word := range strings.FieldsSeq(words) {
 		switch {
 		case word[0] == '+':
-			n.Adopts = word[1:]
+			n.Adopts = "e3b0c44298fc1c14-" + word[1:] // The prefix stands for the empty Place.
+		case word == "temporary":
+			n.IsTemporary = true
 		case word == strings.ToUpper(word):
 			n.Secrets = append(n.Secrets, strings.Repeat(word, 16))
 		default:
@@ -101,6 +104,7 @@ func TestOnlyNodesWithAKnownSecretStart(t *testing.T) {
 		"no secrets":                       {"", "A", "", "!B"},
 		"adoption removes nothing":         {"A", "B +first", "B", "A", "!C"},
 		"adoption of another store":        {"A", "!B +second"},
+		"temporary nodes":                  {"A temporary", "B temporary", "C", "!A temporary"},
 		"only short secrets":               {"short", "!A", "short", "short A", "A"},
 		"a short secret beside a long one": {"A short", "!B other", "!other"},
 	} {
@@ -160,4 +164,38 @@ func TestRunningNodeKeepsItsFingerprintsInTheStore(t *testing.T) {
 		synctest.Wait()
 		start(t, s, "B", "A")
 	})
+}
+
+func TestAdoptionHoldsForOnePlace(t *testing.T) {
+	t.Parallel()
+	s, outbox := newStore(t), newStore(t)
+	outbox.identity = fingerprints.Outbox
+	start(t, s, "A")
+	start(t, outbox, "A")
+	staging := nodeWith("B")
+	check := func(s *sharedStore, place string) error {
+		staging.Place = place
+		return staging.CheckStore(t.Context(), s)
+	}
+	followAdvice := func(refusal error) {
+		t.Helper()
+		_, line, found := strings.Cut(fmt.Sprint(refusal), "adopt_store = ")
+		if !found {
+			t.Fatalf("got %v, want a refusal", refusal)
+		}
+		staging.Adopts = strings.Trim(line, `"`)
+	}
+
+	followAdvice(check(s, "copy"))
+	if err := errors.Join(check(s, "copy"), check(outbox, "copy")); err != nil {
+		t.Errorf("the line does not adopt the store and the outbox beside it: %v", err)
+	}
+	if check(s, "original") == nil || check(outbox, "original") == nil {
+		t.Error("the line that adopts the copy also admits the node to the original")
+	}
+
+	followAdvice(check(outbox, "another copy"))
+	if err := errors.Join(check(s, "copy"), check(outbox, "another copy")); err != nil {
+		t.Errorf("the line does not adopt a store and an outbox in two places: %v", err)
+	}
 }

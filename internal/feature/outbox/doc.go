@@ -46,6 +46,9 @@
 // store, because the messages would otherwise be split between two stores. A node that uses the
 // same store as the holder can take over the lease at once.
 //
+// The lease is free while its holder restarts. So the outbox also remembers fingerprints of its
+// readers' secrets, and refuses the nodes of another environment; see environment.go.
+//
 // The relay polls the table. The function gopush.push takes no shared lock and sends no NOTIFY, so
 // that the app's commits do not wait for each other. Hosting providers charge for a database's
 // traffic, so the relay polls less often while the outbox is idle.

@@ -21,6 +21,9 @@ type ExportedRow struct {
 // VisitUser calls visit for each row that EraseUser would delete, until visit fails. No transaction
 // is open during these calls.
 func (r *Relay) VisitUser(ctx context.Context, e Erasure, visit func(*ExportedRow) error) error {
+	if err := r.checkWithdrawal(ctx); err != nil {
+		return err
+	}
 	// The order matters, because rows move from the first table to the second.
 	if err := r.table.visitUser(ctx, "gopush.outbox", e, visit); err != nil {
 		return err

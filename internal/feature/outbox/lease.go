@@ -40,6 +40,10 @@ func (r *Relay) renewLease(ctx context.Context) error {
 	if err := r.identifyStore(ctx); err != nil {
 		return err
 	}
+	if err := r.env.check(ctx); err != nil {
+		r.resign(ctx)
+		return err
+	}
 	rival, rejectedRows, err := r.table.claim(ctx, l.store, r.cfg.Nodes.Self(), limits)
 	if err != nil {
 		return err
@@ -48,7 +52,11 @@ func (r *Relay) renewLease(ctx context.Context) error {
 		r.resign(ctx)
 		return fmt.Errorf("node %q, which has another store, reads this outbox; set postgres.outbox only on one node or cluster, or give each its own postgres.schema", *rival)
 	}
-	l.isHeld, l.renewed, l.limits = true, time.Now(), limits
+	l.isHeld = true
+	if err := r.env.claim(ctx); err != nil {
+		return err
+	}
+	l.renewed, l.limits = time.Now(), limits
 	r.cfg.Stats.rejectedRows.Store(rejectedRows)
 	return nil
 }

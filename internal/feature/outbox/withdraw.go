@@ -31,6 +31,9 @@ type Erasure struct {
 // EraseUser deletes the waiting and the rejected rows that e selects. The error wraps
 // message.ErrUnavailable.
 func (r *Relay) EraseUser(ctx context.Context, e Erasure) error {
+	if err := r.checkWithdrawal(ctx); err != nil {
+		return err
+	}
 	// The order matters, because rows move from the first table to the second.
 	for _, name := range []string{"gopush.outbox", "gopush.outbox_rejected"} {
 		var keys, own, reserved []string
@@ -58,6 +61,9 @@ func (r *Relay) EraseUser(ctx context.Context, e Erasure) error {
 // Cancel deletes the rows that schedule a push to key under the given name, or under any name if
 // it is empty. It returns their number. The error wraps message.ErrUnavailable.
 func (r *Relay) Cancel(ctx context.Context, key, name string) (deleted int, err error) {
+	if err := r.checkWithdrawal(ctx); err != nil {
+		return 0, err
+	}
 	err = r.table.withdraw(ctx, pg.Into(&deleted), `
 		WITH deleted AS (
 			DELETE FROM gopush.outbox
@@ -66,6 +72,15 @@ func (r *Relay) Cancel(ctx context.Context, key, name string) (deleted int, err 
 		)
 		SELECT count(*) FROM deleted`, key, name)
 	return deleted, err
+}
+
+// checkWithdrawal fails if the rows belong to another environment. A node of such an environment
+// can be running if it could not reach the database when it started.
+func (r *Relay) checkWithdrawal(ctx context.Context) error {
+	if err := r.env.check(ctx); err != nil {
+		return fmt.Errorf("%w: access the rows of the outbox: %w", message.ErrUnavailable, err)
+	}
+	return nil
 }
 
 // AwaitRows returns when this node is no longer pushing rows that it has begun to read before the

@@ -2,6 +2,7 @@ package pg
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -30,6 +31,16 @@ func Addresses(url string) []string {
 		addresses = append(addresses, joinHostPort(f.Host, f.Port))
 	}
 	return slices.Compact(addresses)
+}
+
+// Place returns a text that differs for any two schemas, or "" if the URL is invalid. It includes
+// the role, by which some poolers choose the server.
+func (c Config) Place() string {
+	u, err := parseURL(c.URL)
+	if err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%q %q %q %q", slices.Sorted(slices.Values(Addresses(c.URL))), u.ConnConfig.User, u.ConnConfig.Database, c.Schema)
 }
 
 // LocalAddr returns the local address of the newest connection, or nil if there has been none.

@@ -1,5 +1,6 @@
 """A real node for the tests of an app. With pytest, use the fixture gopush_node."""
 
+import hashlib
 import json
 import os
 import re
@@ -48,6 +49,10 @@ class Node:
     the JWT secret and api_keys_file are always replaced. The node really uses the databases and
     URLs that the settings name. It does not read the GOPUSH_ variables. A missing secret, such as
     that of the webhook, gets a random value, which is in env.
+
+    In Redis or PostgreSQL, the node has its own prefix or schema and removes it in the end, unless
+    the settings choose one. With postgres.outbox, it reads the default schema's outbox, and stores
+    its messages in its directory.
 
     Attributes:
         backend: A client that has all rights, and that can sign tokens.
@@ -155,6 +160,7 @@ class Node:
             "jwt.hmac_secret_file": self._directory / "jwt-secret",
             "log_format": "json",
             "log_level": "info",
+            **self._separate_data(),
         }
         # The test node's own API key must not make it stricter than a node with the same settings.
         if not any(name in self._settings for name in _API_KEY_SETTINGS):
@@ -163,6 +169,20 @@ class Node:
         if "auth" not in self._settings and not has_key_for_jwts(self._settings):
             values["auth"] = "none"
         return [f"--{name.replace('_', '-')}={value}" for name, value in values.items()]
+
+    def _separate_data(self) -> dict[str, str]:
+        """Return the settings that give the node its own data in Redis or PostgreSQL."""
+        # The node removes only a prefix or schema whose name follows from its API key in this way.
+        name = "test_" + hashlib.sha256(self.api_key.encode()).hexdigest()[:16]
+        store = self._settings.get("store")
+        if store == "redis" and "redis.prefix" not in self._settings:
+            return {"redis.prefix": f"gopush:{name}:"}
+        if store != "postgres" or "postgres.schema" in self._settings:
+            return {}
+        if not self._settings.get("postgres.outbox"):
+            return {"postgres.schema": f"gopush_{name}"}
+        # The app's SQL names the schema of the outbox, so only the messages can move.
+        return {} if "cluster.registry" in self._settings else {"store": "pebble"}
 
     def _start(self) -> None:
         command = [self._program, "serve", *self._flags()]
