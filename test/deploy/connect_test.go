@@ -32,7 +32,7 @@ func TestConnectNamesAnUnreachableDatabase(t *testing.T) {
 func TestConnectSaysWhatToChangeOnAHostedRedis(t *testing.T) {
 	t.Parallel()
 	hosted := server.StartRestrictedRedis(t, server.RedisRestrictions{})
-	expectVerdict(t, 1, "SET maxmemory-policy noeviction", "--store", "redis", "--redis.address", hosted.Addr)
+	expectVerdict(t, 1, "in the settings of its host", "--store", "redis", "--redis.address", hosted.Addr)
 }
 
 func TestConnectExitsWithOneForAnIncompatibleRedis(t *testing.T) {

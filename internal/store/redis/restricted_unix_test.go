@@ -223,9 +223,9 @@ func TestHostThatHidesItsSettingsIsRefusedOnlyForWhatItShows(t *testing.T) {
 	t.Parallel()
 	_, cfg := startRestricted(t, server.RedisRestrictions{})
 	cfg.RequireDurable = true
-	wantRefusal(t, cfg, "has maxmemory-policy volatile-lru,")
+	wantRefusal(t, cfg, "has appendonly no, maxmemory-policy volatile-lru,")
 
-	_, cfg = startRestricted(t, server.RedisRestrictions{HidesServer: true})
+	_, cfg = startRestricted(t, server.RedisRestrictions{HidesServer: true}, "--appendonly", "yes")
 	cfg.RequireDurable = true
 	wantRefusal(t, cfg)
 }
