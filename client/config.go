@@ -17,7 +17,7 @@ const (
 	minHeartbeat = 30 * time.Second
 	maxHeartbeat = 24 * time.Hour
 	// defaultMaxMessage is large enough for the server's default payload limit of 1 MiB, even
-	// though JSON escaping can turn one byte into six.
+	// though JSON escaping can turn one byte into six, and base64 adds fewer than two.
 	defaultMaxMessage = 8 << 20
 )
 

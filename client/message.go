@@ -18,10 +18,10 @@ type Message struct {
 	GID  int   // as in gopush-cluster: 0 for a private message, 1 for a public one
 
 	// Payload is the pushed content: text, or a JSON value without white space between its tokens.
-	// The callback may keep and modify it.
+	// A payload that is not UTF-8 has exactly the pushed bytes. The callback may keep and modify it.
 	Payload []byte
-	// Text is true if Payload is text, and false if it is a JSON value. A pushed JSON string, "hi",
-	// arrives as the text hi.
+	// Text is true if Payload is text or bytes, and false if it is a JSON value. A pushed JSON
+	// string, "hi", arrives as the text hi.
 	Text bool
 
 	Sender *Sender           // the client that published the message; nil if a backend pushed it
@@ -64,6 +64,7 @@ func decodeMessage(key string, data []byte) (Message, error) {
 		Tags    map[string]string `json:"tags"`
 		Name    string            `json:"name"`
 		FirstID string            `json:"first_id"`
+		Bytes   []byte            `json:"base64"`
 	}
 	if err := json.Unmarshal(data, &wire); err != nil {
 		return Message{}, fmt.Errorf("%w: message: %w", errProtocol, err)
@@ -73,6 +74,10 @@ func decodeMessage(key string, data []byte) (Message, error) {
 	}
 	m := Message{Key: key, ID: message.FormatID(wire.Mid), Mid: wire.Mid, Prev: wire.Prev, GID: wire.GID, Payload: wire.Msg}
 	m.Sender, m.Tags, m.Name, m.FirstID = wire.Sender, wire.Tags, wire.Name, wire.FirstID
+	if wire.Bytes != nil {
+		m.Payload, m.Text = wire.Bytes, true
+		return m, nil
+	}
 	if wire.Msg[0] != '"' {
 		return m, nil
 	}

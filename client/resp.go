@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"gopush/internal/wire"
 	"gopush/internal/wire/resp"
 )
 
@@ -21,7 +22,7 @@ func (s *subscription) openRESP(conn net.Conn, token string) (transport, error) 
 	t := &respTransport{Conn: conn, limit: s.cfg.MaxMessageBytes}
 	cmd := resp.AppendArray(nil, 6)
 	for _, arg := range []string{
-		"sub", s.cfg.Key, heartbeatSeconds(s.cfg.Heartbeat), token, protocolVersion, strconv.FormatInt(s.lastID, 10),
+		"sub", s.cfg.Key, heartbeatSeconds(s.cfg.Heartbeat), token, wire.Base64Version, strconv.FormatInt(s.lastID, 10),
 	} {
 		cmd = resp.AppendBulk(cmd, arg)
 	}

@@ -78,7 +78,7 @@ func (p *peer) wantSub(id int64) {
 func subCommand(key, heartbeat, token string, id int64) string {
 	var b strings.Builder
 	b.WriteString("*6\r\n")
-	for _, arg := range []string{"sub", key, heartbeat, token, "1", strconv.FormatInt(id, 10)} {
+	for _, arg := range []string{"sub", key, heartbeat, token, "base64", strconv.FormatInt(id, 10)} {
 		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
 	}
 	return b.String()

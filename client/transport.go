@@ -9,9 +9,8 @@ import (
 )
 
 const (
-	protocolVersion = "1" // version of the subscriber protocol in which payloads are JSON values
-	readBytes       = 4 << 10
-	writeTimeout    = 10 * time.Second
+	readBytes    = 4 << 10
+	writeTimeout = 10 * time.Second
 )
 
 // transport is a connection that carries the subscriber protocol, over TCP or WebSocket. Only the

@@ -146,7 +146,7 @@ func TestOverWebSocket(t *testing.T) {
 			t.Parallel()
 			next, conns := int64(1000), 0
 			host := startWebSocketServer(t, start, func(p webSocketPeer, query url.Values) {
-				want := url.Values{"key": {"a b&c"}, "heartbeat": {"30"}, "ver": {"1"}, "mid": {fmt.Sprint(next - 4)}}
+				want := url.Values{"key": {"a b&c"}, "heartbeat": {"30"}, "ver": {"base64"}, "mid": {fmt.Sprint(next - 4)}}
 				if query.Encode() != want.Encode() {
 					t.Errorf("subscribed with %v, want %v", query, want)
 				}

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
 
@@ -26,8 +27,9 @@ import (
 )
 
 // maxWireBytes is enough for the largest message that a node can be configured to accept. That
-// message has 64 MiB besides its sender and tags, and JSON can encode each byte as six bytes.
-const maxWireBytes = 6*(64<<20+message.MaxMetaBytes) + 1<<10
+// message has 64 MiB besides its sender and tags, JSON can encode each byte as six bytes, and
+// base64 adds fewer than two.
+const maxWireBytes = 8*(64<<20+message.MaxMetaBytes) + 1<<10
 
 type subCmd struct {
 	Keys      []string        `arg:"" name:"key" help:"Keys to subscribe to. Each key uses its own connection."`
@@ -35,7 +37,7 @@ type subCmd struct {
 	Token     string          `env:"GOPUSH_TOKEN" placeholder:"TOKEN" help:"Token for the keys, if the node requires one. Prefer the environment variable, because other users of this machine can see flags in the process list"`
 	After     string          `placeholder:"ID" help:"Begin after the message with this ID. With 0, begin with the oldest stored message. Default: only new messages."`
 	Device    string          `placeholder:"NAME" help:"Acknowledge each message after printing it, and begin after the last message that this device has acknowledged. A new device gets all stored messages. Needs a token."`
-	JSON      bool            `name:"json" help:"Print each message as a JSON object with id, key and payload, and with sender and tags if the message has them."`
+	JSON      bool            `name:"json" help:"Print each message as a JSON object with id, key and payload, and with sender and tags if the message has them. A payload that is not UTF-8 is also in base64."`
 	Count     int             `short:"n" placeholder:"N" help:"Exit after N messages. 0 means no limit."`
 	Heartbeat config.Duration `default:"30s" help:"Time between heartbeats, 30s to 1d."`
 
@@ -52,7 +54,7 @@ type printJob struct {
 
 // Help returns the text that is printed after the command's description.
 func (*subCmd) Help() string {
-	return `Prints one message per line. Status messages go to standard error. If the connection is lost, the command reconnects and continues after the last message that it printed. With several keys, each line begins with the key and a tab. Text with line breaks or other control characters is printed in quotes, with escapes.
+	return `Prints one message per line. Status messages go to standard error. If the connection is lost, the command reconnects and continues after the last message that it printed. With several keys, each line begins with the key and a tab. Text with line breaks, other control characters or bytes that are not UTF-8 is printed in quotes, with escapes.
 
     gopush sub alice bob
     gopush sub --after 0 --count 10 --json alice
@@ -200,11 +202,12 @@ func (s *subCmd) formatMessage(m client.Message) string {
 	return formatPayload(m)
 }
 
-// formatPayload returns the payload of m. It quotes text that has line breaks or could control a
-// terminal.
+// formatPayload returns the payload of m. It quotes text that has line breaks, could control a
+// terminal, or is not UTF-8.
 func formatPayload(m client.Message) string {
 	text := string(m.Payload)
-	if m.Text && strings.ContainsFunc(text, func(r rune) bool { return unicode.IsControl(r) && r != '\t' }) {
+	isControl := func(r rune) bool { return unicode.IsControl(r) && r != '\t' }
+	if m.Text && (strings.ContainsFunc(text, isControl) || !utf8.ValidString(text)) {
 		return strconv.Quote(text)
 	}
 	return text
@@ -215,13 +218,18 @@ func formatJSON(m client.Message) string {
 	if m.Text {
 		payload = encodeJSON(string(m.Payload))
 	}
+	var binary []byte
+	if !utf8.Valid(m.Payload) {
+		binary = m.Payload
+	}
 	return string(encodeJSON(struct {
 		ID      string            `json:"id"`
 		Key     string            `json:"key"`
 		Payload json.RawMessage   `json:"payload"`
 		Sender  *client.Sender    `json:"sender,omitempty"`
 		Tags    map[string]string `json:"tags,omitempty"`
-	}{m.ID, m.Key, payload, m.Sender, m.Tags}))
+		Base64  []byte            `json:"base64,omitempty"`
+	}{m.ID, m.Key, payload, m.Sender, m.Tags, binary}))
 }
 
 // encodeJSON encodes v without HTML escaping. It panics if v cannot be encoded.

@@ -19,6 +19,7 @@ type Sub struct {
 	Token     string // empty if the client sent no token
 	Heartbeat time.Duration
 	Old       bool  // the client sent no VERSION argument, so the field msg is always a JSON string
+	Base64    bool  // VERSION is Base64Version
 	Resume    bool  // the client sent a message ID (MID), so messages include the field prev
 	ResumeID  int64 // the message ID after which to resume
 
@@ -26,13 +27,16 @@ type Sub struct {
 	Mistake string
 }
 
-// Variant returns the format bits that depend on the request: Old and Prev.
+// Variant returns the format bits that depend on the request: Old, Prev and Base64.
 func (s *Sub) Variant() (v Variant) {
 	if s.Old {
 		v |= Old
 	}
 	if s.Resume {
 		v |= Prev
+	}
+	if s.Base64 {
+		v |= Base64
 	}
 	return v
 }
@@ -81,7 +85,7 @@ func newSub(key, heartbeat, token, version, id string, lim Limits) (s Sub, err e
 	if err := message.CheckKey(key, lim.MaxKeyBytes); err != nil {
 		return Sub{}, err
 	}
-	s = Sub{Key: key, Token: token, Old: version == "", Resume: id != ""}
+	s = Sub{Key: key, Token: token, Old: version == "", Base64: version == Base64Version, Resume: id != ""}
 	if s.Heartbeat, err = parseHeartbeat(heartbeat, lim.MinHeartbeat); err != nil {
 		return Sub{}, err
 	}

@@ -29,5 +29,11 @@ const (
 	// Prev adds the JSON field "prev", the ID of the previous stored message, after the field
 	// "gid".
 	Prev
-	Bare // no RESP framing; used for WebSocket messages
+	Bare   // no RESP framing; used for WebSocket messages
+	Base64 // a payload that is not UTF-8 is also in the last field, "base64"
 )
+
+// Base64Version is the VERSION with which a client asks for the Variant Base64. It is no number,
+// because clients of gopush-cluster send their own version there. A node that does not know it
+// takes it for such a version, whereas it would refuse a further argument.
+const Base64Version = "base64"

@@ -27,7 +27,7 @@ func backendText(m *message.Message) (text []byte, ok bool) {
 	isFromClient := m.Meta != nil && m.Meta.Sender != nil
 	// An entry of a stream is a fragment, such as a few words of an AI answer.
 	isFragment := m.Meta != nil && m.Meta.Stream.Kind != message.NoStream
-	isBinary := !m.Text && !utf8.Valid(m.Payload) || bytes.IndexByte(m.Payload, 0) >= 0
+	isBinary := m.IsBinary() || bytes.IndexByte(m.Payload, 0) >= 0
 	if isFromClient || isFragment || isBinary || m.Form != message.Opaque {
 		return nil, false
 	}

@@ -17,9 +17,9 @@ import (
 
 // appendMessage appends a message as a JSON object, without a newline:
 //
-//	{"id":"1797964219429-7236","key":"hello","msg":…,"sender":{…},"tags":{…}}
+//	{"id":"1797964219429-7236","key":"hello","msg":…,"sender":{…},"tags":{…},"base64":"…"}
 //
-// Most messages have neither a sender nor tags.
+// Most messages have none of the last three fields.
 func appendMessage(dst []byte, key string, m *message.Message) []byte {
 	from := len(dst)
 	dst = append(dst, `{"id":"`...)
@@ -27,7 +27,7 @@ func appendMessage(dst []byte, key string, m *message.Message) []byte {
 	dst = append(dst, `","key":`...)
 	dst = message.AppendKey(dst, key)
 	dst = append(dst, `,"msg":`...)
-	dst = m.Meta.AppendMembers(m.AppendMsg(dst))
+	dst = m.AppendBase64(m.Meta.AppendMembers(m.AppendMsg(dst)))
 	return message.EscapeLineBreaks(append(dst, '}'), from)
 }
 

@@ -35,7 +35,7 @@ func TestFormats(t *testing.T) {
 		want     string
 	}{
 		{"lines", lineFormat{}, `{"id":"1797964219429-7236","key":"k\"\n","msg":{"a":1}}
-{"id":"1797964219429-7240","key":"k","msg":"a\nb` + "\ufffd" + `"}
+{"id":"1797964219429-7240","key":"k","msg":"a\nb` + "\ufffd" + `","base64":"YQpi/w=="}
 {"gap":true,"key":"k","first":"1797964219429-7236"}
 {"end":"kicked","key":"k"}
 {"end":"draining","retry_after":1.5}
@@ -45,7 +45,7 @@ func TestFormats(t *testing.T) {
 data: {"id":"1797964219429-7236","key":"k\"\n","msg":{"a":1}}
 
 id: 1797964219429-7240
-data: {"id":"1797964219429-7240","key":"k","msg":"a\nb` + "\ufffd" + `"}
+data: {"id":"1797964219429-7240","key":"k","msg":"a\nb` + "\ufffd" + `","base64":"YQpi/w=="}
 
 event: gap
 data: {"gap":true,"key":"k","first":"1797964219429-7236"}
