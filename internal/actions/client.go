@@ -41,6 +41,7 @@ type Client struct {
 	noPongs         bool           // see ConnectRequest.NoPongs
 	hasNoCredential bool           // neither a token nor the connect hook has admitted the client
 	isConfined      bool           // see confined.go
+	acksByCall      bool           // see AcknowledgeByCall
 	expires         uint32         // when the connection expires, in Unix seconds; 0 means never
 	signer          message.Signer // the signer of the token; 0 without a token
 

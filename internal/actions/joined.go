@@ -28,6 +28,9 @@ type Subscribed struct {
 	IsLiveOnly    bool      // the subscription cannot be resumed
 	WasRecovering bool      // the client or its device had a position
 	HasRecovered  bool      // the client gets all messages after that position
+	// ReceiptDevice is the device whose position the client must move itself, because of
+	// Subscription.AcksByCall. It is empty if pongs would not have moved any position either.
+	ReceiptDevice string
 }
 
 // Joined completes the subscriptions that gateway.Protocol.Joined has got, and calls report with
@@ -48,6 +51,9 @@ func (sv *Service) Joined(s gateway.Session, joins []gateway.Join, report func(S
 
 		result := Subscribed{ID: sub.ID, Note: sub.Note, Join: j, IsRefresh: sub.isRefresh}
 		result.Err = sv.complete(s, sub, &result)
+		if result.Err == nil && sub.AcksByCall && sub.Device.Ack != AckManual {
+			result.ReceiptDevice = j.RecordedDevice()
+		}
 		if sub.done != nil {
 			sub.done(result.Err)
 		}

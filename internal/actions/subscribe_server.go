@@ -17,6 +17,9 @@ func IsServerSide(s gateway.Session, key string) bool {
 	return s.Subscribes(key, gateway.Live) && originOf(s.Subscription(key).Ref()) != byClient
 }
 
+// AcknowledgeByCall sets Subscription.AcksByCall in the client's later server-side subscriptions.
+func (c *Client) AcknowledgeByCall() { c.acksByCall = true }
+
 // SubscribeGranted is like Subscribe, for a subscription that a backend has granted with the given
 // options. A protocol that verifies a signature of its own calls it. The subscription uses the
 // connection's device.
@@ -103,6 +106,7 @@ func (sv *Service) addServerJoin(s gateway.Session, sub *Subscription, origin ui
 		j.Why = gateway.SubscriberLimit
 	}
 	sub.Device = clientOf(s).Device()
+	sub.AcksByCall = clientOf(s).acksByCall
 	sv.applyOptions(&j, sub, request)
 	sv.addJoin(s, &j, sub, do)
 }

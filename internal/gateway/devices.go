@@ -64,9 +64,9 @@ func (j *Join) deviceName() string {
 	return j.Device
 }
 
-// recordedDevice returns the device whose position the subscription uses, or "" if it uses none.
+// RecordedDevice returns the device whose position the subscription uses, or "" if it uses none.
 // A temporary device has no receipts, so it is not recorded.
-func (j *Join) recordedDevice() string {
+func (j *Join) RecordedDevice() string {
 	if j.holder == nil || j.isTemporary() {
 		return ""
 	}

@@ -18,6 +18,9 @@ func pageFlags(t *testing.T) []string {
 		{"prefix": "nohistory:", "subscribe": "users", "history": "nobody", "resume": "always", "max_stored": 1000},
 		{"prefix": "noresume:", "subscribe": "users", "resume": "requested", "max_stored": 1000},
 		{"prefix": "liveonly:", "subscribe": "users", "history": "nobody", "resume": "history"},
+		{"prefix": "presence:", "subscribe": "users", "presence": "subscribers"},
+		{"prefix": "wake:", "subscribe": "users", "wake_after": "1h"},
+		{"prefix": "wake:hidden:", "history": "nobody"},
 		{"prefix": "cache:", "subscribe": "users", "recovery": "cache", "max_stored": 1000},
 		{"prefix": "cache:short:", "max_stored": 1},
 		{"prefix": "unstored:", "subscribe": "users", "expire": "0s"}]`)
@@ -27,6 +30,14 @@ func TestPagesSubscribeAfterAnID(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, pageFlags(t)...)
 	runJavaScriptFile(t, packageDir+"/test/browser/after.test.js", map[string]any{
+		"nodes": []any{describeNode(n)}, "apiKey": apiKey, "jwtSecret": jwtSecret,
+	})
+}
+
+func TestPagesAcknowledgeOnlyWhatListenersGot(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, pageFlags(t)...)
+	runJavaScriptFile(t, packageDir+"/test/browser/receipts.test.js", map[string]any{
 		"nodes": []any{describeNode(n)}, "apiKey": apiKey, "jwtSecret": jwtSecret,
 	})
 }

@@ -106,7 +106,7 @@ func (p *page) subscribe() bool {
 	if p.connects.Load() > 0 {
 		resume = fmt.Sprintf(`,"subs":{%q:{"recover":true,"offset":%d,"epoch":"g"}}`, p.key, p.last.Load())
 	}
-	const data = `"deletions":true,"gopush_streams":true,"gopush_inbox":true`
+	const data = `"deletions":true,"gopush_streams":true,"gopush_inbox":true,"gopush_receipts":true`
 	got := p.ask(`"connect":{"token":%q,"data":{%s},"name":"js"%s}`, p.rig.signToken(p.user), data, resume)
 	if got == nil {
 		return false

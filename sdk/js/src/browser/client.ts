@@ -28,7 +28,7 @@ import type { Phone } from "./phones.js";
 import { followPresence, type PresenceData } from "./presence.js";
 import { disablePush, type PushOptions } from "./push.js";
 import { Replica } from "./replica.js";
-import { Resumer, toCursor } from "./resume.js";
+import { toCursor } from "./resume.js";
 import type { StreamState } from "./stream-content.js";
 import { readStream, stopStream } from "./stream.js";
 
@@ -322,10 +322,7 @@ export class Client {
           options.onDelete?.(deleted.ids);
         },
       };
-      const connection = this.#open();
-      const resumer = cursor && new Resumer(connection, key, cursor, listener);
-      signal.addEventListener("abort", () => resumer?.stop());
-      connection.listen(key, resumer ?? listener, signal);
+      this.#open().listen(key, listener, signal, cursor);
     });
   }
 

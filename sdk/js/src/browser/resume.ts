@@ -2,6 +2,7 @@ import type { Connection } from "./connection.js";
 import { GopushError } from "./error.js";
 import type { KeyListener, Notice } from "./key.js";
 import { backoff, callSafely, interrupted, type State } from "./live.js";
+import type { Change, Counts, Outcome } from "./marks.js";
 import { fromWire, toOffset, type Message, type WirePublication } from "./message.js";
 
 /** The number of messages that one request for the history asks for, unless they are too large. */
@@ -37,12 +38,15 @@ export function toCursor(after: string | null | undefined): Cursor | undefined {
  * only passes the events on. Otherwise the subscription begins at another position, as when the node
  * has made it or other listeners share it. The Resumer then holds back the live events until it has
  * read the missed messages from the history.
+ *
+ * Without a cursor, the Resumer begins at the position of the device; see Receipts.
  */
 export class Resumer implements KeyListener {
   readonly #connection: Connection;
   readonly #key: string;
   readonly #cursor: Cursor;
   readonly #listener: KeyListener;
+  readonly #isForDevice: boolean;
   /** Whether the subscription itself delivers all messages after the cursor. */
   #isCaughtUp = false;
   #wasLive = false;
@@ -50,21 +54,26 @@ export class Resumer implements KeyListener {
   #hasGap = false;
   /** The history has covered the messages up to this offset, so the subscription's are dropped. */
   #covered = 0;
-  #heldMessages: Message[] = [];
+  #heldMessages: [message: Message, expires?: number][] = [];
   #heldNotices: Notice[] = [];
   /** Counts the changes of the key's state, so that a read can notice that it is outdated. */
   #generation = 0;
   #timer?: ReturnType<typeof setTimeout>;
 
-  constructor(connection: Connection, key: string, cursor: Cursor, listener: KeyListener) {
+  constructor(connection: Connection, key: string, listener: KeyListener, cursor?: Cursor) {
     this.#connection = connection;
     this.#key = key;
-    this.#cursor = cursor;
+    this.#cursor = cursor ?? { offset: 0 };
+    this.#isForDevice = !cursor;
     this.#listener = listener;
   }
 
-  get after(): number {
-    return this.#cursor.offset;
+  get after(): number | undefined {
+    return this.#isForDevice ? undefined : this.#cursor.offset;
+  }
+
+  get isHolding(): boolean {
+    return !this.#isCaughtUp || this.#hasEnded;
   }
 
   /** Ends all reads, and all calls of the listener. */
@@ -75,6 +84,7 @@ export class Resumer implements KeyListener {
 
   onResume(): void {
     this.#isCaughtUp = true;
+    this.#heldMessages = [];
   }
 
   onState(state: State, hasGap: boolean): void {
@@ -82,7 +92,7 @@ export class Resumer implements KeyListener {
     this.#cancelRead();
     if (state.status === "failed") return this.#report(state);
     if (state.status !== "live") return this.#report(interrupted(this.#wasLive, state.error));
-    if (this.#connection.storesNothing(this.#key)) {
+    if (!this.#isForDevice && this.#connection.storesNothing(this.#key)) {
       const message = `${this.#key}: after needs a namespace that stores messages`;
       return this.#fail(new GopushError("not_enabled", message));
     }
@@ -98,10 +108,14 @@ export class Resumer implements KeyListener {
     this.#report(state, hasGap);
   }
 
-  onMessage(message: Message): void {
+  onMessage(message: Message, expires?: number): void {
     if (this.#hasEnded) return;
-    if (!this.#isCaughtUp) this.#heldMessages.push(message);
-    else if (toOffset(message.id) > this.#covered) this.#deliver(message);
+    if (!this.#isCaughtUp) this.#heldMessages.push([message, expires]);
+    else if (toOffset(message.id) > this.#covered) this.#deliver(message, expires);
+  }
+
+  onChange(change: Change, outcome: Outcome, counts?: Counts): void {
+    if (!this.#hasEnded) this.#listener.onChange?.(change, outcome, counts);
   }
 
   onNotice(notice: Notice): void {
@@ -117,6 +131,8 @@ export class Resumer implements KeyListener {
     for (let limit = pageSize; isCurrent();) {
       let history: History;
       try {
+        if (this.#isForDevice && !this.#cursor.offset) await this.#loadCursor();
+        if (!isCurrent()) return;
         history = await this.#readPage(limit);
       } catch (cause) {
         const error = cause as GopushError;
@@ -125,6 +141,8 @@ export class Resumer implements KeyListener {
           limit = Math.ceil(limit / 4);
           continue;
         }
+        // A namespace may let a device resume, but hide the history.
+        if (!error.temporary && this.#isForDevice) return this.#connection.rewind(this.#key);
         if (!error.temporary) return this.#fail(error);
         this.#timer = setTimeout(() => this.#catchUp(failures + 1), backoff(failures));
         return this.#report(interrupted(this.#wasLive, error));
@@ -138,6 +156,11 @@ export class Resumer implements KeyListener {
       for (const message of messages) if (isCurrent()) this.#deliver(message);
       if (isLast && isCurrent()) return this.#goLive(history.offset);
     }
+  }
+
+  async #loadCursor(): Promise<void> {
+    const position = await this.#connection.receipts.get(this.#key)?.loadPosition();
+    this.#cursor.offset ||= position ?? 0;
   }
 
   async #readPage(limit: number): Promise<History> {
@@ -154,8 +177,9 @@ export class Resumer implements KeyListener {
     this.#hasGap = false;
     this.#covered = position;
     this.#cursor.offset = Math.max(this.#cursor.offset, position);
+    this.#connection.receipts.get(this.#key)?.noteCaughtUp(position);
     this.#report({ status: "live" });
-    this.#heldMessages.splice(0).forEach((message) => this.onMessage(message));
+    this.#heldMessages.splice(0).forEach((held) => this.onMessage(...held));
     this.#heldNotices.splice(0).forEach((notice) => callSafely(() => this.onNotice(notice)));
   }
 
@@ -165,9 +189,10 @@ export class Resumer implements KeyListener {
     this.#hasGap = true;
   }
 
-  #deliver(message: Message): void {
+  #deliver(message: Message, expires?: number): void {
     this.#cursor.offset = toOffset(message.id);
-    callSafely(() => this.#listener.onMessage?.(message));
+    if (expires !== 0) this.#connection.receipts.get(this.#key)?.noteDelivered(this.#cursor.offset);
+    callSafely(() => this.#listener.onMessage?.(message, expires));
   }
 
   #report(state: State, hasGap = false): void {
