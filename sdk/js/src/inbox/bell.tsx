@@ -4,6 +4,7 @@ import type { CategoryState, InboxKeys } from "../browser/index.js";
 import { useInboxes, useUser } from "../react/index.js";
 import { useAutoRead } from "./auto-read.js";
 import { formatCount } from "./filters.js";
+import { ignoreRepeats } from "./gestures.js";
 import { Icon } from "./icon.js";
 import { Panel } from "./panel.js";
 import { Popover } from "./popover.js";
@@ -122,6 +123,7 @@ export function Bell<T>(props: BellProps<T>): ReactElement {
       data-gopush-theme={props.theme}
       data-inline={inline || undefined}
       onClick={keepMenuOpen}
+      onClickCapture={ignoreRepeats}
     >
       {props.styleElement}
       {inline ? (

@@ -25,6 +25,8 @@ function handleKey(event: KeyboardEvent, panel: HTMLElement): void {
   if (!/^(Tab|Enter| |Home|End|Arrow.*)$/.test(key)) return;
   if (key === "Tab" && isLastStop(panel, target, event.shiftKey)) return;
   event.stopPropagation();
+  // After Archive, the next item has the focus, and a key that is still down would open it.
+  if (key === "Enter" && event.repeat) return event.preventDefault();
 
   const choice = findNextChoice(target, key);
   const next = choice ?? findNextItem(panel, target, key);

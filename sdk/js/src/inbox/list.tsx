@@ -1,6 +1,7 @@
 import { useEffect, useRef, type ReactElement } from "react";
 import type { Inboxes, InboxMessage, InboxView } from "../browser/index.js";
 import type { Result } from "../react/index.js";
+import { useAim } from "./gestures.js";
 import { Icon, type IconName } from "./icon.js";
 import type { Texts } from "./texts.js";
 
@@ -27,9 +28,18 @@ export function List<T>({ list, view, problem, texts, children }: ListProps<T>):
     return <Empty icon={emptyViews[view].icon} text={texts[emptyViews[view].text]} />;
   return (
     <>
-      {messages.length > 0 && <ul className="gopush-list">{messages.map(children)}</ul>}
+      {messages.length > 0 && <Rows rows={messages.map(children)} />}
       {hasMore && <More key={messages.at(-1)?.id} label={texts.loadMore} loadMore={loadMore} />}
     </>
+  );
+}
+
+function Rows({ rows }: { rows: ReactElement[] }): ReactElement {
+  const aim = useAim(rows.map(({ key }) => key!));
+  return (
+    <ul className="gopush-list" {...aim}>
+      {rows}
+    </ul>
   );
 }
 
