@@ -102,3 +102,36 @@ func TestLiveClickGuardKnowsTheRecordOfAControl(t *testing.T) {
 		p.expectValue("clicks === 0", fmt.Sprint(c.isIgnored))
 	})
 }
+
+// The first tap deletes a record, and the refresh puts the next record's button under the finger.
+func TestLiveSecondTapOnAnotherRecordIsIgnored(t *testing.T) {
+	const row = `<li id="ticket-%d" style="height: 60px"><button onclick="taps.push(%[1]d)">Close</button></li>`
+	type scene struct {
+		pause  int // the milliseconds between the first tap and the refresh
+		button string
+		want   string
+	}
+	t.Parallel()
+	for name, c := range map[string]scene{
+		"double tap":    {0, "#ticket-2 button", "1"},
+		"later tap":     {501, "#ticket-2 button", "1,2"},
+		"another place": {0, "#ticket-3 button", "1,3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFirstBrowser(t, func(t *testing.T, b *browser) {
+				s := startLiveSite(t, liveBackend{body: region("previews", `<ul id="list">`+fmt.Sprintf(row, 1)+"</ul>")})
+				p := s.open(b)
+				p.evaluate("taps = []; " + freezeClock)
+				p.spotOf(`$("button")`).tap()
+				p.evaluate(fmt.Sprint("clock += ", c.pause))
+
+				// Unlike a refresh, a preview needs no running clock.
+				rows := fmt.Sprintf(row, 2) + fmt.Sprintf(row, 3)
+				s.replace(fmt.Sprintf(row, 1), rows)
+				s.preview(`<ul id="list">` + rows + "</ul>")
+				p.spotOf(`$("` + c.button + `")`).tap()
+				p.expectValue("String(taps)", c.want)
+			})
+		})
+	}
+}

@@ -10,6 +10,8 @@ const controls = "a[href], button, input, select, label, summary, [role=button],
 const reactionTime = 500;
 /** A pointer that moves further than this many pixels has left its place, or has jumped. */
 const restRadius = 16;
+/** The second tap of a double tap lands within this many pixels. */
+const tapRadius = 32;
 
 /**
  * What is under the pointer. The field "action" says on which record the control acts.
@@ -22,6 +24,8 @@ const restRadius = 16;
 export class Aim {
   /** @type {{ x: number, y: number } | undefined} */
   #pointer;
+  /** A finger counts as resting where it has tapped, for as long as a second tap may follow. */
+  #pointerUntil = Infinity;
   /** @type {Guard & { until: number } | undefined} */
   #guard;
   /** @type {Guard | undefined} */
@@ -30,9 +34,10 @@ export class Aim {
 
   constructor() {
     addEventListener("pointermove", (event) => this.#onMove(event), true);
-    addEventListener("pointerout", ({ relatedTarget }) => {
-      if (!relatedTarget) this.#pointer = undefined;
+    addEventListener("pointerout", ({ relatedTarget, pointerType }) => {
+      if (!relatedTarget && pointerType === "mouse") this.#pointer = undefined;
     });
+    addEventListener("pointercancel", () => (this.#pointer = undefined), true); // The user scrolls.
     addEventListener("pointerdown", (event) => this.#onPress(event), true);
     for (const type of ["mousedown", "pointerup", "mouseup", "click"]) {
       addEventListener(type, (event) => this.#onRestOfClick(event), true);
@@ -43,7 +48,7 @@ export class Aim {
   beginChange() {
     const pointer = this.#pointer;
     this.#beforeChange = undefined;
-    if (!pointer) return () => {};
+    if (!pointer || performance.now() > this.#pointerUntil) return () => {};
 
     const before = document.elementFromPoint(pointer.x, pointer.y);
     const isGuarded = this.#guard && performance.now() < this.#guard.until;
@@ -76,11 +81,14 @@ export class Aim {
 
   /** @param {PointerEvent} event */
   #onMove({ pointerType, clientX: x, clientY: y }) {
+    if (pointerType !== "mouse") return;
+
     // No mouse reports a move to its own place, but a test does that before each click.
     const isAimedAgain = x === this.#pointer?.x && y === this.#pointer.y;
     const hasLeft = this.#guard && Math.hypot(x - this.#guard.x, y - this.#guard.y) > restRadius;
     if (isAimedAgain || hasLeft) this.#guard = undefined;
-    this.#pointer = pointerType === "mouse" ? { x, y } : undefined;
+    this.#pointer = { x, y };
+    this.#pointerUntil = Infinity;
   }
 
   /** @param {PointerEvent} event */
@@ -89,9 +97,14 @@ export class Aim {
     this.#guard = undefined;
     this.#isIgnoring = false;
 
-    const { target, pointerType, button } = event;
-    const isMouseClick = pointerType === "mouse" && button === 0;
-    if (!guard || !isMouseClick || performance.now() > guard.until || !isElement(target)) return;
+    const { target, pointerType, button, clientX: x, clientY: y } = event;
+    const isTap = pointerType !== "mouse";
+    if (isTap) {
+      this.#pointer = { x, y };
+      this.#pointerUntil = performance.now() + reactionTime;
+    }
+    if (!guard || button !== 0 || performance.now() > guard.until || !isElement(target)) return;
+    if (isTap && Math.hypot(x - guard.x, y - guard.y) > tapRadius) return;
 
     const isControl = target.closest(controls) || getComputedStyle(target).cursor === "pointer";
     const hit = describeTarget(target);

@@ -1,4 +1,4 @@
-// These morph cases say which press of the mouse is ignored after a change under the pointer.
+// These morph cases say which press of the mouse or a finger is ignored after a change under the pointer.
 
 import { Aim } from "../../../../sdk/js/src/live/aim.js";
 import { collect, expect, render, start } from "./stage.js";
@@ -13,12 +13,13 @@ const style = `<style>#screen { position: fixed; inset: 0 } #screen * { display:
 const screen = (html) => `${style}<nav id="screen">${html}</nav>`;
 
 /** Shows the pages under a resting pointer, and reports whether a press then reaches the page. */
-function isPressed([first, ...pages], { from = {}, moves = [], press = {}, delay = 0 } = {}) {
+function isPressed([first, ...pages], { from = {}, tap, moves = [], press = {}, delay = 0 } = {}) {
   let now = 0;
   performance.now = () => now; // A busy machine must not press too late.
   try {
     start(screen(first));
     point(document.body, "pointermove", from);
+    for (const type of tap ?? []) point(document.body, type, { pointerType: "touch" });
     for (const page of pages) {
       const checkAim = aim.beginChange();
       render(screen(page));
@@ -34,6 +35,7 @@ function isPressed([first, ...pages], { from = {}, moves = [], press = {}, delay
 }
 
 const row = (id, control = "<button>Close</button>") => `<li id="row-${id}">${control}</li>`;
+const finger = { from: { clientX: -50 }, press: { pointerType: "touch" } };
 const shift = (part) => [part(1), part(2) + part(1)];
 const card = (tag, name) => (n) => `<${tag} class="${name ?? "c" + n}"><button>Close</button><p>Card ${n}</p></${tag}>`;
 const shiftCards = (part) => [part(1) + part(3), part(2) + part(1) + part(3)];
@@ -46,8 +48,10 @@ export const cases = {
     "after a move to the same place": [{ moves: [["pointermove", {}]] }, true],
     "after the mouse has left its place": [{ moves: [["pointermove", { clientX: 90 }]] }, true],
     "after the mouse was outside the window": [{ from: { clientX: -50 } }, true],
-    "after a finger was there": [{ from: { pointerType: "touch" } }, true],
-    "of a finger": [{ press: { pointerType: "touch" } }, true],
+    "of a finger that taps again": [{ ...finger, tap: ["pointerdown", "pointerout"] }, false],
+    "of a finger elsewhere": [{ ...finger, tap: ["pointerdown"], press: { pointerType: "touch", clientX: 90 } }, true],
+    "of a finger that has scrolled": [{ ...finger, tap: ["pointerdown", "pointercancel"] }, true],
+    "of a finger that has not tapped": [finger, true],
     "of the right button": [{ press: { button: 2 } }, true],
     "after the time to react": [{ delay: 501 }, true],
   }, (options, want) => expect(isPressed(shift(row), options), want)),
