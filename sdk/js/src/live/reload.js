@@ -1,7 +1,16 @@
 // A region asks for the page to be loaded again instead of showing elements that may not work.
 
-import { findAll, idOf, ignoredByApp, navigationTiming, readNote, withoutFragment, writeNote } from "./dom.js";
+import {
+  findAll,
+  idOf,
+  ignoredByApp,
+  navigationTiming,
+  readNote,
+  withoutFragment,
+  writeNote,
+} from "./dom.js";
 import { authorOf, findFields, hasUnsentChanges } from "./drafts.js";
+import { isTranslated } from "./translation.js";
 
 /** @import { Aim, Guard } from "./aim.js" */
 
@@ -111,6 +120,7 @@ export class Reloader {
       return "the browser may have restored a draft";
     if (Date.now() - this.#presentAt > maxAbsence) return "the user seems to be absent";
     if (getSelection()?.toString()) return "a text is selected";
+    if (isTranslated()) return "the browser has translated the page";
     // The user's clicks inside a frame send this document no events.
     if (document.activeElement instanceof HTMLIFrameElement) return "a frame has the focus";
 
