@@ -12,7 +12,7 @@ import { contains, inertDocument, isElement, matches } from "./dom.js";
 /** Stops the recorder and returns its result, if the page has a recorder. */
 export function takeRecording() {
   const stop = Reflect.get(window, "gopushRecording");
-  return typeof stop === "function" ? new Recording(stop()) : undefined;
+  return typeof stop === "function" ? new Recording(stop(), stop) : undefined;
 }
 
 /** Recording knows the nodes that the parser has inserted into regions, in their first state. */
@@ -24,8 +24,16 @@ export class Recording {
   /** @type {Node[]} the path from the outermost region to the node that the parser inserted last */
   #path = [];
 
-  /** @param {Batch[]} batches */
-  constructor(batches) {
+  /**
+   * @param {Batch[]} batches
+   * @param {{ isLate?: boolean, isTouched?: boolean }} [facts] - an older recorder lacks them
+   */
+  constructor(batches, { isLate = false, isTouched = false } = {}) {
+    /** An import of the element has failed, so the node may have been down. */
+    this.isLate = isLate;
+    /** The user has clicked or pressed a key before the element's start. */
+    this.isTouched = isTouched;
+
     const filled = new Set(batches.flatMap(({ records }) => records.map(({ target }) => target)));
 
     for (const { records, isParser } of batches) {
