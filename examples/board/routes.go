@@ -71,6 +71,11 @@ func serveRecorder(w http.ResponseWriter, r *http.Request) {
 // change returns a handler that applies a form, and then reports the change to all open pages.
 func (a *app) change(apply func(*http.Request)) http.Handler {
 	return signedIn(func(w http.ResponseWriter, r *http.Request) {
+		// Another tab may have signed in somebody else since this page was rendered.
+		if r.FormValue("user") != currentUser(r) {
+			http.Error(w, "Another user is signed in now. Reload the board.", http.StatusConflict)
+			return
+		}
 		apply(r)
 		a.live.changed()
 		http.Redirect(w, r, "/", http.StatusSeeOther)

@@ -32,7 +32,8 @@ function requireUser(request) {
 
 /** @type {Record<string, import("../lib/http.js").Route>} */
 const routes = {
-  // A real application checks a password here. This one accepts any name that is free.
+  // A real application checks a password here. This one accepts any name that is not online, so
+  // a user who has lost the cookie can return.
   "POST /api/sign-in": async (request, response) => {
     const body = await readJSON(request);
     const name = typeof body.name === "string" ? body.name.trim() : "";
@@ -40,15 +41,13 @@ const routes = {
     if (name === "" || name.length > 30) {
       throw new HttpError(400, "Choose a name of 1 to 30 characters.");
     }
-    if (users.some((user) => user.name.toLowerCase() === name.toLowerCase())) {
-      throw new HttpError(409, "Somebody else has this name.");
+    const known = users.find((user) => user.name.toLowerCase() === name.toLowerCase());
+    if (known && (await gopush.user(known.id)).online) {
+      throw new HttpError(409, "Somebody with this name is online.");
     }
     const session = randomUUID();
-    sessions.set(session, {
-      id: `user-${randomUUID().slice(0, 8)}`,
-      name,
-      isModerator: !users.some((user) => user.isModerator),
-    });
+    const isModerator = !users.some((user) => user.isModerator);
+    sessions.set(session, known ?? { id: `user-${randomUUID().slice(0, 8)}`, name, isModerator });
     response.setHeader("Set-Cookie", `chat_session=${session}; Path=/; HttpOnly; SameSite=Strict`);
   },
 

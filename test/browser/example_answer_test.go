@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -42,10 +43,14 @@ func (m *mockModel) variables() []string {
 
 func (m *mockModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
+	w.Header().Set("Content-Type", "text/event-stream")
+	if endIfAsked(w, body) {
+		return
+	}
+
 	request := &modelRequest{t: m.t, body: string(body), cut: make(chan bool), end: make(chan struct{}), ended: make(chan struct{})}
 	defer close(request.ended)
 	m.requests <- request
-	w.Header().Set("Content-Type", "text/event-stream")
 	select {
 	case <-time.After(m.thinking):
 	case <-r.Context().Done():
@@ -71,6 +76,31 @@ func (m *mockModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
+}
+
+// modelEnds lists the ways in which a model ends an answer without an error. Its keys are questions.
+func modelEnds() map[string]struct{ text, reason string } {
+	return map[string]struct{ text, reason string }{
+		"too long":  {"1 2 3 ", "length"},
+		"forbidden": {"1 2 3 ", "content_filter"},
+		"silent":    {"", "stop"},
+		"blank":     {"\n", "stop"},
+		"usual":     {"1 2 3 ", "stop"},
+	}
+}
+
+// endIfAsked responds as modelEnds says for the last question, and reports whether it has done so.
+func endIfAsked(w http.ResponseWriter, body []byte) bool {
+	var request struct{ Messages []struct{ Content string } }
+	if json.Unmarshal(body, &request) != nil || len(request.Messages) == 0 {
+		return false
+	}
+	end, ok := modelEnds()[request.Messages[len(request.Messages)-1].Content]
+	if ok {
+		fmt.Fprintf(w, `data: {"choices":[{"delta":{"content":%q}}]}`+"\n\n", end.text)
+		fmt.Fprintf(w, `data: {"choices":[{"delta":{},"finish_reason":%q}]}`+"\n\ndata: [DONE]\n\n", end.reason)
+	}
+	return ok
 }
 
 // next returns the next request to the model.
@@ -168,6 +198,40 @@ func TestAnswerExampleNotesThatTheModelHasFailed(t *testing.T) {
 	})
 }
 
+func TestAnswerExampleSaysWhyAnAnswerHasEnded(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		p := b.browse(t, startExample(t, "answer", newMockModel(t).variables()...))
+		for question, note := range map[string]string{
+			"too long": "length limit", "forbidden": "content filter", "silent": "no text", "blank": "no text",
+		} {
+			p.ask(question)
+			p.awaitList("li.failed:last-child .question", question)
+			p.awaitText("li:last-child .note", note)
+			p.await(`!document.querySelector("#composer").ariaBusy`)
+		}
+		p.ask("usual")
+		p.awaitList("li.complete :is(.answer, .note)", "1 2 3 ", "")
+	})
+}
+
+func TestAnswerExampleSignsInAllTabs(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		first := b.browse(t, startExample(t, "answer", newMockModel(t).variables()...))
+		first.ask("usual")
+		second := first.newSibling()
+		second.navigate(first.evaluate("location.href"))
+		second.awaitList("li.complete .question", "usual")
+
+		first.click("Sign out")
+		second.awaitList("#login, .question", "Sign in")
+		first.await(`fetch("/api/token").then((response) => response.json()).then(({token}) => window.token = token) && window.token === null`)
+		first.pressOn("#login")
+		for _, p := range []*tab{first, second} {
+			p.awaitList("#login, .question", "Sign out", "usual")
+		}
+	})
+}
+
 func TestAnswerExampleWaitsForASlowModel(t *testing.T) {
 	inFirstBrowser(t, func(t *testing.T, b *browser) {
 		model := newMockModel(t)
@@ -211,9 +275,16 @@ func TestAnswerExampleKeepsTheQuestion(t *testing.T) {
 			network.backend.Hold()
 			p.doubleClickWith("Send", 0)
 			p.awaitText(".answer", "1 2 3 ")
-			network.backend.Release()
 			p.awaitField("#question", "")
 			p.expectValue("document.activeElement.id", "question")
+
+			// The user writes on before the response, and learns why the text is not sent.
+			p.insertText("Count again")
+			network.backend.Release()
+			p.await(`!document.querySelector("#composer").ariaBusy`)
+			p.press("Enter")
+			p.awaitText("#problem", "Not sent")
+			p.awaitField("#question", "Count again")
 
 			// The second click of a slow user comes when the answer has begun.
 			p.perform("pointer", jsonObject{"type": "pointerDown", "button": 0}, jsonObject{"type": "pointerUp", "button": 0})
@@ -287,6 +358,15 @@ func TestAnswerRecipe(t *testing.T) {
 		p.awaitList("#state", "model failed")
 		ask().cut <- true
 		p.awaitList("#state", "stopped")
+
+		for question, state := range map[string]string{
+			"too long": "cut off", "forbidden": "cut off", "silent": "no answer", "blank": "no answer", "usual": "complete",
+		} {
+			p.navigate(s.url + "/ask.html")
+			p.fill("[name=question]", question)
+			p.click("Ask")
+			p.awaitList("#state", state)
+		}
 
 		name := p.evaluate(`location.search.slice("?key=".length)`)
 		token := s.signIn(b, "ben").evaluate(`fetch("/token").then(r => r.json()).then(r => r.token)`)

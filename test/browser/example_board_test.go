@@ -81,7 +81,7 @@ func checkBoardComments(ada, ben *tab) {
 	ada.awaitList("#comments li p", "<b>Oops</b>")
 	ada.awaitList("#comments li button")
 
-	ada.evaluate(`fetch("/comments/1/delete", { method: "POST" })`)
+	ada.evaluate(`fetch("/comments/1/delete?user=Ada", { method: "POST" })`)
 	ben.click("Cheer")
 	ben.awaitList("#count, #cheers", "1", "1")
 	ben.click("Delete")
@@ -119,8 +119,6 @@ func checkBoardExport(ada, ben *tab) {
 	ben.awaitList("#export h2, #progress span", "Export", "0 %")
 
 	ada.awaitList("#export h2", "Export")
-	// The refresh can arrive before the response to Cancel, and a busy form cannot be submitted.
-	ada.awaitList("form[aria-busy]")
 	ada.pressOn("#export button")
 	ada.awaitText("#export", "Export by Ada")
 	ada.resize(960, 478)
@@ -154,14 +152,27 @@ func TestBoardExampleKeepsTypedText(t *testing.T) {
 		p.awaitField("[name=text]", "Half a thought")
 
 		// The user clicks twice, and writes on while the response is on its way.
+		// Send may be where Delete was. The mouse moves there twice, so that the click counts as aimed.
 		network.Hold()
-		p.doubleClickWith("Send", 100)
-		p.fill("[name=text]", "Half a thoughtAnother")
+		p.moveTo("Send")
+		p.spotOf(`document.querySelector("#comments .primary")`).doubleClick()
+		p.awaitField("[name=text]", "")
+		p.fill("[name=text]", "Half a thought more")
 		network.Release()
-		p.awaitField("[name=text]", "Another")
+		p.awaitList("#comments li p", "Half a thought")
+		p.awaitField("[name=text]", "Half a thought more")
+
+		// The user sends the next comment before the response to the last one.
+		network.Hold()
 		p.press("Enter")
-		p.awaitList("#comments li p", "Another", "Half a thought")
+		p.insertText("Another")
+		p.press("Enter")
+		network.Release()
+		p.await(`[...document.querySelectorAll("#comments li p")].map((e) => e.textContent).sort().join() ===
+			"Another,Half a thought,Half a thought more"`)
+		p.awaitField("[name=text]", "")
 		p.expectValue("document.activeElement.name", "text")
+		p.expectSecondClickIgnored("#counter button")
 
 		network.Cut()
 		p.fill("[name=text]", "Offline")
@@ -170,7 +181,7 @@ func TestBoardExampleKeepsTypedText(t *testing.T) {
 		network.Release()
 		p.awaitField("[name=text]", "Offline")
 		p.press("Enter")
-		p.awaitList("#count", "3")
+		p.awaitList("#count", "4")
 		p.await(`document.querySelector("#problem").hidden`)
 
 		p.evaluate(`fetch("/session", { method: "POST" })`)
@@ -184,13 +195,37 @@ func TestBoardExampleKeepsTypedText(t *testing.T) {
 	})
 }
 
+func TestBoardExampleActsOnlyAsTheUserInItsHeader(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t))
+		first := b.browse(t, "http://"+addr)
+		first.signInToBoard("Ada")
+		first.commentOnBoard("From Ada")
+
+		second := first.newSibling()
+		second.navigate("http://" + addr)
+		second.submit("Sign out")
+		second.signInToBoard("Ben")
+
+		first.fill("[name=text]", "Also from Ada")
+		for _, button := range []string{"Send", "Start an export", "Cheer", "Delete"} {
+			first.click(button)
+			first.awaitText("#problem:not([hidden])", "sign in as Ada again")
+		}
+		first.awaitField("[name=text]", "Also from Ada")
+
+		second.commentOnBoard("From Ben")
+		second.awaitList("#comments li strong, #cheers, #export h2", "Ben", "Ada", "0", "Export")
+	})
+}
+
 func TestBoardExampleNotifiesOfTheCommentsThatExist(t *testing.T) {
 	inFirstBrowser(t, func(t *testing.T, b *browser) {
 		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t))
 		ada := b.browse(t, "http://"+addr)
 		ada.signInToBoard("Ada")
 		ada.evaluate(`(async () => {
-			const post = (path, text) => fetch(path, { method: "POST", body: new URLSearchParams({ text }) });
+			const post = (path, text) => fetch(path, { method: "POST", body: new URLSearchParams({ text, user: "Ada" }) });
 			await post("/comments", "1");
 			await post("/node/stop");
 			for (const text of "234567") await post("/comments", text);

@@ -192,3 +192,26 @@ func TestChatExampleFollowsItsUser(t *testing.T) {
 		})
 	})
 }
+
+func TestChatExampleLetsAUserReturn(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		url := startExample(t, "chat")
+		closed, ben := b.signInToChat(t, url, "Ada"), b.signInToChat(t, url, "Ben")
+		first := b.browse(t, url)
+		second := first.newSibling()
+		second.navigate(url)
+		second.awaitText("#sign-in", "Your name")
+		first.await(`document.activeElement.id === "name"`)
+		first.fill("#name", "ada")
+		first.press("Enter")
+		first.awaitText("#sign-in-problem", "is online")
+
+		closed.call("browsingContext.close", nil, nil)
+		ben.awaitList("#members .name", "Ben")
+		first.press("Enter")
+		for _, p := range []*tab{first, second} {
+			p.awaitList("#me :is(.name, small)", "Ada", "Moderator")
+		}
+		ben.awaitList("#members .name", "Ada", "Ben")
+	})
+}

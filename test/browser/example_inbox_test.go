@@ -143,6 +143,31 @@ func TestInboxExampleSendsOnceForADoubleClick(t *testing.T) {
 		p.fill("#text", "The last one")
 		p.press("Enter")
 		p.awaitInbox("phone", "2", "The last one")
+
+		p.spotOf(`document.querySelector("#announce")`).doubleClick()
+		p.awaitInbox("phone", "3", "Shipping is free until Sunday.")
+		p.notify("After the news")
+		p.awaitInbox("phone", "4", "After the news")
+	})
+}
+
+func TestInboxExampleSignsInAllTabs(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		url := startExample(t, "inbox")
+		first := b.browse(t, url+"/device.html?device=laptop")
+		second := first.newSibling()
+		second.navigate(url + "/device.html?device=phone")
+		for _, p := range []*tab{first, second} {
+			p.awaitText(".gopush-list", "teapot")
+		}
+
+		first.evaluate(`document.querySelector("#login").click()`)
+		second.awaitList("#login, li", "Sign in")
+		first.await(`fetch("/api/session").then((response) => response.json()).then(({user}) => window.user = user) && window.user === null`)
+		first.evaluate(`document.querySelector("#login").click()`)
+		for _, p := range []*tab{first, second} {
+			p.awaitText(".gopush-list", "teapot")
+		}
 	})
 }
 

@@ -90,7 +90,7 @@ func (p *tab) doubleClickWith(name string, pause int) {
 // click would change the page at an unknown time.
 func (p *tab) expectSecondClickIgnored(selector string) {
 	p.t.Helper()
-	p.expectValue(fmt.Sprintf(`document.querySelector(%s).dispatchEvent(new MouseEvent("click", { detail: 2, cancelable: true }))`, quoteJS(selector)), "false")
+	p.expectValue(fmt.Sprintf(`document.querySelector(%s).dispatchEvent(new MouseEvent("click", { detail: 2, bubbles: true, cancelable: true }))`, quoteJS(selector)), "false")
 }
 
 // pressOn gives an element the focus, and presses Enter.

@@ -82,5 +82,15 @@ func TestFastAPIRecipe(t *testing.T) {
 		// The app must catch the error, or Uvicorn would break the page's next request.
 		app.AwaitSubstring("An answer has failed.")
 		app.AwaitSubstring("the model has not finished its answer")
+
+		breaksOff.Store(false)
+		for question, state := range map[string]string{
+			"too long": "stopped", "forbidden": "stopped", "silent": "stopped", "blank": "stopped", "usual": "complete",
+		} {
+			p.navigate(s.url)
+			p.fill("[name=question]", question)
+			p.click("Ask")
+			p.awaitList("#state", state)
+		}
 	})
 }

@@ -194,5 +194,16 @@ func TestChatRecipe(t *testing.T) {
 		ada.awaitList("#members", "ada, ben")
 		ben.navigate(s.url)
 		ada.awaitList("#members", "ada")
+
+		// The user sends two messages, and begins a third, before the node replies.
+		s.network.Hold()
+		ada.fill("#text", "ok")
+		ada.doubleClickWith("Send", 0)
+		ada.insertText("yes")
+		ada.press("Enter")
+		ada.insertText("look at the book")
+		s.network.Release()
+		ada.awaitList("li", append(all, "shop: missed", "ada: ok", "ada: yes")...)
+		ada.awaitField("#text", "look at the book")
 	})
 }

@@ -60,15 +60,20 @@ composer.addEventListener("submit", async (event) => {
   event.preventDefault();
   question.focus();
   const text = question.value;
-  if (text.trim() === "" || composer.ariaBusy || unfinished().length > 0) return;
+  if (text.trim() === "") return;
+  if (composer.ariaBusy || unfinished().length > 0) {
+    return showProblem(new Error("Not sent: ask again when this answer has ended."));
+  }
   const messages = [...answers.values(), { question: text, text: "" }].flatMap(
     ({ question, text }) => [...toMessages("user", question), ...toMessages("assistant", text)],
   );
   composer.ariaBusy = "true";
-  await callBackend("/api/answer", { chat, question: text, messages }).then(() => {
-    question.value = question.value.replace(text, ""); // The user may have written on meanwhile.
-    showProblem(null);
-  }, showProblem);
+  question.value = "";
+  showProblem(null);
+  await callBackend("/api/answer", { chat, question: text, messages }).catch((error) => {
+    question.value = `${text} ${question.value}`.trim(); // The user may have written on meanwhile.
+    showProblem(error);
+  });
   composer.ariaBusy = null;
 });
 element("#stop").addEventListener("click", () => {

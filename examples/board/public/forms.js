@@ -2,20 +2,27 @@
 // thereby drop a half-written comment and the scroll position.
 
 const board = /** @type {HTMLElement & {refresh?(): void}} */ (document.getElementById("board"));
+const problem = /** @type {HTMLElement} */ (document.getElementById("problem"));
+
+// The second click of a double click would send a form again.
+board.addEventListener("click", (event) => {
+  const button = /** @type {Element} */ (event.target).closest("button");
+  if (button && event.detail > 1) event.preventDefault();
+});
 
 board.addEventListener("submit", async (event) => {
   if (!board.refresh) return; // The element's script has not loaded.
   event.preventDefault();
   const form = /** @type {HTMLFormElement} */ (event.target);
-  if (form.ariaBusy) return;
-
   const body = new FormData(form);
-  form.ariaBusy = "true";
-  const response = await fetch(form.action, { method: "POST", body }).catch(() => null);
-  form.ariaBusy = null;
+  form.reset(); // The user can write the next comment while this one is on its way.
+  problem.hidden = true;
 
-  // The user may have written on meanwhile.
-  if (response?.ok && form.text) form.text.value = form.text.value.replace(body.get("text"), "");
-  document.getElementById("problem")?.toggleAttribute("hidden", Boolean(response?.ok));
+  const options = { method: "POST", body, keepalive: true };
+  const response = await fetch(form.action, options).catch(() => null);
+  if (!response?.ok) {
+    problem.hidden = false;
+    if (form.text) form.text.value = `${body.get("text")} ${form.text.value}`.trim();
+  }
   board.refresh(); // No signal arrives while the node is stopped.
 });

@@ -1,7 +1,7 @@
 // Signs the user in, connects to gopush, and connects the rooms to the page.
 
 import { connect } from "gopush";
-import { byID, callBackend, showProblem } from "../../lib/public/page.js";
+import { byID, callBackend, reloadAllTabs, showProblem } from "../../lib/public/page.js";
 import { Room } from "./room.js";
 import { describePerson, drawMembers, drawMessages, drawRooms, drawTyping } from "./view.js";
 
@@ -19,7 +19,7 @@ function showSignIn(notice) {
   byID("sign-in").onsubmit = (event) => {
     event.preventDefault();
     callBackend("/api/sign-in", { name: name.value }).then(
-      () => location.reload(),
+      reloadAllTabs,
       (error) => (byID("sign-in-problem").textContent = error.message),
     );
   };

@@ -108,8 +108,7 @@ export function drawMembers(members, findRemove) {
         const button = element("button", "", "Remove");
         button.id = `remove-${person.user}`;
         button.ariaLabel = `Remove ${person.name}`;
-        // The second click of a double click would hit the next member, who has moved up.
-        button.onclick = (event) => event.detail < 2 && remove();
+        button.onclick = remove;
         item.append(button);
       }
       return item;

@@ -11,9 +11,6 @@ byID("notify").onsubmit = (event) => {
   );
 };
 
-// The text stays in its field, so the second click of a double click would send it again.
-byID("send").onclick = (event) => event.detail < 2;
-
 for (const action of ["like", "correct", "remind", "announce"]) {
   byID(action).onclick = () =>
     callBackend(`/api/${action}`, {}).then(() => showProblem(null), showProblem);

@@ -36,3 +36,26 @@ export async function callBackend(path, body) {
   }
   return result;
 }
+
+/**
+ * The second click of a double click would act again, or hit the button that has taken this place.
+ * It would also take the focus back from a field. The bell has its own guard.
+ * @param {MouseEvent} event
+ */
+function ignoreSecondClick(event) {
+  const button = /** @type {Element} */ (event.target).closest("button:not(.gopush-inbox *)");
+  if (!button || event.detail < 2) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+addEventListener("mousedown", ignoreSecondClick, true);
+addEventListener("click", ignoreSecondClick, true);
+
+// All tabs of a browser share the session, so each of them starts again after a sign-in.
+const signIns = new BroadcastChannel("sign-in");
+signIns.onmessage = () => location.reload();
+
+export function reloadAllTabs() {
+  signIns.postMessage(null);
+  location.reload();
+}
