@@ -139,6 +139,17 @@ def test_import_keeps_the_nodes_warning(connect, proxy):
     assert connect(url=proxy.url).import_phones([phone]) == result
 
 
+def test_incomplete_list_of_keys_ends_with_an_error(connect, options, proxy):
+    pages = [{"keys": ["a"], "next": "a", "incomplete": True}, {"keys": ["b"]}]
+    proxy.script = [(200, {}, json.dumps(page).encode()) for page in pages * 2]
+    with fails_with("incomplete"):
+        list(connect(url=proxy.url).iter_user_keys(42))
+    keys = []
+    with Gopush(**options | {"url": proxy.url}) as gopush, fails_with("incomplete"):
+        keys.extend(gopush.iter_user_keys(42))
+    assert keys == ["a", "b"]
+
+
 def test_threads_share_a_client(node, key):
     with ThreadPoolExecutor(8) as threads:
         list(threads.map(lambda n: node.backend.push(key, n), range(50)))

@@ -14,8 +14,8 @@ class GopushError(Exception):
     """A request has failed.
 
     Attributes:
-        code: A code of the HTTP API, "unreachable" or "bad_response". The code "unknown" means that
-            the request may or may not have been applied.
+        code: A code of the HTTP API, "unreachable", "bad_response" or "incomplete". The code
+            "unknown" means that the request may or may not have been applied.
         status: The HTTP status. It is None without a response, and if one message was refused.
         retry_after: The seconds that the node has asked to wait before the next attempt.
     """

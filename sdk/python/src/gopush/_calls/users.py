@@ -5,8 +5,11 @@ from collections.abc import Iterable
 from .. import _check as check
 from .. import schemas
 from .._check import Name
+from .._errors import GopushError
 from .._session import Session, user_path
-from .._steps import Pages, Steps, paginate
+from .._steps import Pages, Steps
+
+_INCOMPLETE = "\n"  # This cursor follows the last page of an incomplete list, and is no key.
 
 
 def user(session: Session, user: Name) -> Steps[schemas.UserDetails]:
@@ -59,5 +62,16 @@ def user_keys(
 
 
 def iter_user_keys(session: Session, user: Name, *, prefix: str = "") -> Pages[str]:
-    """Iterate over the keys of a user. Only user_keys says whether old keys may be missing."""
-    return paginate("keys", lambda after: user_keys(session, user, prefix=prefix, after=after))
+    """Iterate over the keys of a user, and then raise a GopushError if old keys may be missing."""
+    is_incomplete = False
+
+    def read(after: str | None) -> Steps[tuple[list[str], str | None]]:
+        nonlocal is_incomplete
+        if after == _INCOMPLETE:
+            message = "the index of keys is being rebuilt, so old keys may be missing; try later"
+            raise GopushError("incomplete", message)
+        page = yield from user_keys(session, user, prefix=prefix, after=after)
+        is_incomplete |= page.get("incomplete", False)
+        return page["keys"], page.get("next") or (_INCOMPLETE if is_incomplete else None)
+
+    return read
