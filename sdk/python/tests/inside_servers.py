@@ -55,6 +55,23 @@ def new_keys(count):
     return [str(uuid.uuid4()) for _ in range(count)]
 
 
+def check_crowd(node, key):
+    """Check that the pushes of each caller in apps/crowd.py are stored once and in order."""
+    pushes = sorted((data[:2] for data in stored(node, key)), key=lambda push: push[0])
+    assert pushes == [[caller, n] for caller in range(70) for n in range(2)]
+
+
+@pytest.mark.parametrize("mode", ["threads", "tasks", "gevent", "gevent_without_threading"])
+def test_crowd_loses_nothing_when_its_program_ends(launch, node, mode):
+    if "gevent" in mode:
+        need("gevent")
+    [key] = new_keys(1)
+    process = launch(f"crowd {mode} {key}", stderr=subprocess.PIPE, text=True)
+    _, warnings = process.communicate(timeout=PATIENCE)
+    assert (warnings, process.returncode) == ("", 0)
+    check_crowd(node, key)
+
+
 SERVERS = {
     "gunicorn": "gunicorn wsgi_app:app -b fd://{} -w 2 -t 0 --preload --threads 8",
     "gevent": "gunicorn wsgi_app:app -b fd://{} -w 2 -t 0 --preload -k gevent",
@@ -68,13 +85,15 @@ def test_server_pushes_and_stops_its_answers_after_sigterm(launch, node, name):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         server = launch(SERVERS[name].format(listener.fileno()), pass_fds=[listener.fileno()])
         url = f"http://127.0.0.1:{listener.getsockname()[1]}"
-    keys, answers = new_keys(40), new_keys(2)
+    keys, answers, [crowd] = new_keys(40), new_keys(2), new_keys(1)
     options = {"timeout": PATIENCE, "trust_env": False, "headers": {"Connection": "close"}}
     with httpx2.Client(base_url=url, **options) as http, ThreadPoolExecutor(40) as threads:
         assert list(threads.map(lambda key: http.get(f"/push/{key}").text, keys)) == keys
+        http.get(f"/crowd/{crowd}").raise_for_status()
         http.get(f"/task/{answers[0]}").raise_for_status()
         http.get(f"/background/{answers[1]}").raise_for_status()
     assert [stored(node, key) for key in keys] == [[key] for key in keys]
+    check_crowd(node, crowd)
     until(lambda: all(read(node, key) == (["word"], None) for key in answers))
     server.terminate()
     server.wait(PATIENCE)
@@ -112,12 +131,14 @@ def test_celery_pushes_and_returns_errors(launch, node, tmp_path):
     caller = launch(f"celery_app {' '.join(keys)}", stdin=subprocess.PIPE, stdout=subprocess.PIPE)
     assert caller.stdout.readline() == b"queued\n"
     worker = launch("celery -A celery_app worker -c 2 --without-mingle --without-gossip")
-    until(lambda: len(list(tmp_path.glob("celery-task-meta-*"))) == len(keys) + 1)
+    until(lambda: len(list(tmp_path.glob("celery-task-meta-*"))) == len(keys) + 2)
     worker.terminate()
     worker.wait(PATIENCE)
     caller.stdin.close()
     assert caller.wait(PATIENCE) == 0
     assert [stored(node, key) for key in keys] == [["blocking", "async"]] * len(keys)
+    check_crowd(node, f"{keys[0]}-threads")
+    check_crowd(node, f"{keys[0]}-tasks")
 
 
 @pytest.mark.parametrize(

@@ -96,6 +96,8 @@ class Proxy(ThreadingHTTPServer):
     function that takes the request and returns a response, or None to break the connection.
     """
 
+    request_queue_size = 128  # Otherwise a burst of connections would wait for a second.
+
     def __init__(self, node):
         super().__init__(("127.0.0.1", 0), _Handler)
         self.node = node

@@ -88,6 +88,8 @@ def test_bad_options_are_named():
             Gopush(url)
     with pytest.raises(ValueError, match="api_key"):
         Gopush(api_key="a\nb")
+    with pytest.raises(TypeError, match="share must be True or False"):
+        Gopush(share="false")
     with pytest.raises(ValueError, match="GOPUSH_JWT_HMAC_SECRET"):
         Gopush(jwt_secret="").sign_token(42)
 

@@ -15,6 +15,7 @@ from ._check import Duration, Name
 from ._json import Encoder
 from ._network import Network
 from ._session import Session, without_none
+from ._share import MIN_TIMEOUT
 from ._transport import AsyncTransport, Transport
 
 AnyTransport = TypeVar("AnyTransport", bound=Transport | AsyncTransport)
@@ -34,6 +35,7 @@ class BaseClient(Generic[AnyTransport]):
         json_default: Callable[[Any], object] | None = None,
         ssl_context: ssl.SSLContext | None = None,
         proxy: str | None = None,
+        share: bool = True,
     ) -> None:
         """Create a client. It connects when it is first used.
 
@@ -47,6 +49,7 @@ class BaseClient(Generic[AnyTransport]):
             json_default: Converts a value that JSON lacks, or raises a TypeError.
             ssl_context: The trusted authorities and the client certificate for HTTPS.
             proxy: The URL of an HTTP proxy.
+            share: Whether concurrent pushes share requests. They never do if timeout is below 10.
         """
         api_key = _option("api_key", api_key, "GOPUSH_API_KEY")
         if not (api_key.isascii() and api_key.isprintable()):
@@ -54,12 +57,15 @@ class BaseClient(Generic[AnyTransport]):
         timeout = check.seconds("timeout", timeout)
         if timeout == 0:
             raise ValueError("timeout must be above 0")
+        if not isinstance(share, bool):
+            raise check.wrong_type("share", "True or False", share)
         network = Network(_check_urls(url), ssl_context, proxy)
         self._session = Session(
             network,
             api_key,
             timeout=timeout,
             retry_for=check.seconds("retry_for", retry_for),
+            may_share=share and timeout >= MIN_TIMEOUT,
             encoder=Encoder(json_default),
         )
         self._jwt_secret = _option("jwt_secret", jwt_secret, "GOPUSH_JWT_HMAC_SECRET")

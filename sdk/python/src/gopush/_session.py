@@ -56,9 +56,17 @@ class Session:
     """Holds what the calls of one client share."""
 
     def __init__(
-        self, network: Network, api_key: str, *, timeout: float, retry_for: float, encoder: Encoder
+        self,
+        network: Network,
+        api_key: str,
+        *,
+        timeout: float,
+        retry_for: float,
+        may_share: bool,
+        encoder: Encoder,
     ) -> None:
         self.retry_for = retry_for
+        self.may_share = may_share
         self.encode = encoder.encode
         self.node = 0  # This is the index of the URL that gets the next request.
         self.busy_writers: set[object] = set()

@@ -7,7 +7,7 @@ the generator.
 
 from collections.abc import Callable, Generator
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 import httpx2
 
@@ -22,7 +22,23 @@ class Wait:
     until: Callable[[], bool] = lambda: False
 
 
-Steps = Generator[httpx2.Request | Wait, Any, T]
+# Only pushes of the same kind share a request.
+Kind = Literal["stored", "unstored", "alone"]
+
+
+@dataclass(slots=True, eq=False)
+class Share:
+    """Makes the first attempt of a push or a batch, and results in the outcome of each item.
+
+    Unless the kind is "alone", there is one item, which may share a request with other calls.
+    """
+
+    kind: Kind
+    items: list[Any]
+    attempt: Callable[[list[Any]], "Steps[list[Any]]"]
+
+
+Steps = Generator[httpx2.Request | Wait | Share, Any, T]
 
 # A function of this type takes a cursor, which is None for the first page. It returns the page's
 # items and the next cursor, which is None after the last page.

@@ -9,6 +9,7 @@ import importlib
 import os
 import ssl
 import sys
+import threading
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager, closing, contextmanager
@@ -19,7 +20,8 @@ import httpx2
 
 from ._async_pool import AsyncPool
 from ._network import MAX_CONNECTIONS, Network, is_for_stream
-from ._steps import Steps, Wait
+from ._share import AsyncSharer, Sharer
+from ._steps import Share, Steps, Wait
 
 # httpx2 would import this library at the first request, where a greenlet could see it half loaded.
 try:
@@ -47,6 +49,7 @@ class Transport:
     def __init__(self, network: Network) -> None:
         self._network = network
         self._pools: dict[object, httpx2.HTTPTransport] = {}
+        self._sharers: dict[object, Sharer] = {}
 
     def __reduce__(self) -> tuple[object, ...]:
         return type(self), (self._network,)  # A copy opens its own connections.
@@ -62,7 +65,10 @@ class Transport:
             step = next(steps)
             while True:
                 try:
-                    result = wait(step) if isinstance(step, Wait) else exchange(step)
+                    if isinstance(step, Share):
+                        result = self._sharer().attempt(step)
+                    else:
+                        result = wait(step) if isinstance(step, Wait) else exchange(step)
                 except httpx2.RequestError as error:
                     step = steps.throw(error)
                 else:
@@ -90,6 +96,10 @@ class Transport:
             if pool := self._pools.pop((_current_process(), has_streams), None):
                 pool.close()
 
+    def _sharer(self) -> Sharer:
+        name = _current_process()
+        return self._sharers.get(name) or self._sharers.setdefault(name, Sharer(self.run))
+
     def _exchange(self, request: httpx2.Request) -> httpx2.Response:
         name = _current_process(), is_for_stream(request)
         pool = self._pools.get(name) or self._pools.setdefault(name, self._new_pool())
@@ -109,12 +119,12 @@ class Transport:
 
 
 def _current_process() -> object:
-    """Return a value that changes when earlier pools become unusable.
+    """Return a value that changes when earlier pools and groups become unusable.
 
-    A forked worker must not use the sockets of its parent, and a TLS context stops working when
-    gevent or eventlet replaces its class.
+    A forked worker must not use the sockets of its parent, or wait for its threads. A TLS context
+    or a lock stops working when gevent or eventlet replaces its class.
     """
-    return os.getpid(), ssl.SSLContext
+    return os.getpid(), ssl.SSLContext, threading.Lock
 
 
 class AsyncTransport:
@@ -123,6 +133,7 @@ class AsyncTransport:
     def __init__(self, network: Network) -> None:
         self._network = network
         self._pools: WeakValueDictionary[tuple[int, int], AsyncPool] = WeakValueDictionary()
+        self._sharers: WeakValueDictionary[tuple[int, int], AsyncSharer] = WeakValueDictionary()
 
     def __reduce__(self) -> tuple[object, ...]:
         return type(self), (self._network,)  # A copy opens its own connections.
@@ -138,7 +149,10 @@ class AsyncTransport:
             step = next(steps)
             while True:
                 try:
-                    result = await (wait(step) if isinstance(step, Wait) else exchange(step))
+                    if isinstance(step, Share):
+                        result = await self._sharer().attempt(step)
+                    else:
+                        result = await (wait(step) if isinstance(step, Wait) else exchange(step))
                 except httpx2.RequestError as error:
                     step = steps.throw(error)
                 else:
@@ -165,6 +179,10 @@ class AsyncTransport:
         """Close the connections of the running event loop."""
         if pool := self._pools.pop(current_loop(), None):
             await pool.close()
+
+    def _sharer(self) -> AsyncSharer:
+        loop = current_loop()
+        return self._sharers.get(loop) or self._sharers.setdefault(loop, AsyncSharer(self.run))
 
     async def _exchange(self, request: httpx2.Request) -> httpx2.Response:
         loop = current_loop()

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
+import crowd
 from starlette.applications import Starlette
 from starlette.background import BackgroundTask
 from starlette.requests import Request
@@ -30,6 +31,8 @@ async def serve(request: Request) -> Response:
     action, key = request.path_params["action"], request.path_params["key"]
     if action == "push":
         return Response((await gopush.push(key, key))["key"])
+    if action == "crowd":
+        return Response(await crowd.in_tasks(gopush, key))
     writer = await gopush.create_stream(key)
     if action == "background":
         return Response(key, background=BackgroundTask(writer.write_all, silent_model()))

@@ -4,6 +4,7 @@ import asyncio
 import os
 import sys
 
+import crowd
 from celery import Celery
 
 from gopush import AsyncGopush, BatchError, Gopush
@@ -22,12 +23,19 @@ def push(key: str) -> None:
 
 
 @app.task
+def push_in_crowds(key: str) -> None:
+    crowd.in_threads(gopush, f"{key}-threads")
+    asyncio.run(crowd.in_tasks(async_gopush, f"{key}-tasks"))
+
+
+@app.task
 def push_batch(keys: list[str]) -> None:
     gopush.push_batch([{"key": key, "data": 1} for key in keys])
 
 
 if __name__ == "__main__":
     pushes = [push.delay(key) for key in sys.argv[1:]]
+    pushes.append(push_in_crowds.delay(sys.argv[1]))
     batch = push_batch.delay(["news", "inbox:ownerless"])
     print("queued", flush=True)
     sys.stdin.read()  # The worker must have ended, or a file might be read while it is written.

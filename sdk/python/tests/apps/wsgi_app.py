@@ -3,6 +3,8 @@
 import threading
 from collections.abc import Callable, Iterator
 
+import crowd
+
 from gopush import Gopush
 
 gopush = Gopush(timeout=60)
@@ -18,6 +20,8 @@ def app(request: dict[str, str], respond: Callable[..., object]) -> list[bytes]:
     _, action, key = request["PATH_INFO"].split("/")
     if action == "push":
         key = gopush.push(key, key)["key"]
+    elif action == "crowd":
+        crowd.in_threads(gopush, key)
     else:
         writer = gopush.create_stream(key)
         threading.Thread(target=writer.write_all, args=[silent_model()], daemon=True).start()
