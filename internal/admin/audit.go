@@ -19,7 +19,7 @@ type auditReader struct {
 
 func newAuditReader(cfg *Config) *auditReader {
 	return &auditReader{peers.NewQuestion(cfg.Nodes, "audit", func(_ context.Context, q auditQuery) ([]auditlog.Entry, error) {
-		return cfg.Journal.Find(q.Key, q.User, q.After, q.Limit)
+		return cfg.Journal.Find(auditlog.Query{Key: q.Key, User: q.User, OwnersOf: cfg.Access().ReservedFor, After: q.After, Limit: q.Limit})
 	})}
 }
 
@@ -34,7 +34,7 @@ type AuditPage struct {
 	Missing []string         `json:"missing"`
 }
 
-// auditQuery holds the arguments of auditlog.Journal.Find for a request to a node.
+// auditQuery is an auditlog.Query in a request to a node.
 type auditQuery struct {
 	Key   string `json:"key,omitempty"`
 	User  string `json:"user,omitempty"`

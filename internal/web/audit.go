@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 
@@ -10,9 +11,11 @@ import (
 )
 
 // Audited may be returned by the JSON function of a Route with an Audit action, to choose the
-// contents of the audit log entry. By default, the entry has the key in the path and the response.
+// contents of the audit log entry. By default, the entry has the key and the user that the request
+// names, and the response.
 type Audited struct {
 	Response any      // the value that is sent to the caller
+	User     string   // the affected user, if the request does not name one
 	Keys     []string // the affected keys
 	Result   any      // the value that is written to the audit log in place of Response
 }
@@ -28,15 +31,15 @@ func (l *listener) withAudit(action string, handle func(http.ResponseWriter, *ht
 		}
 		var versions []int64
 		found, err := handle(w, rest.WithContext(auditlog.WithVersions(rest.Context(), &versions)))
-		var keys []string
+		entry := auditlog.Action{Name: action, Result: found}
 		if key := r.PathValue("key"); key != "" {
-			keys = []string{key}
+			entry.Keys = []string{key}
 		}
-		result := found
 		if a, ok := found.(Audited); ok {
-			found, keys, result = a.Response, a.Keys, a.Result
+			found = a.Response
+			entry.User, entry.Keys, entry.Result = a.User, a.Keys, a.Result
 		}
-		l.writeAudit(r, action, keys, result, err, versions...)
+		l.writeAudit(r, entry, err, versions...)
 		return found, err
 	}
 }
@@ -64,19 +67,21 @@ func checkReason(q url.Values) error {
 	return nil
 }
 
-// writeAudit writes a destructive request to the log and the audit log. It skips requests that were
+// writeAudit writes an administrator's request to the log and the audit log. It adds to the entry
+// what r says: the caller, the user, the messages and the reason. It skips requests that were
 // refused with a client error, because they had no effect. The entry lists the given versions
 // after the messages that the request names.
-func (l *listener) writeAudit(r *http.Request, action string, keys []string, result any, err error, versions ...int64) {
+func (l *listener) writeAudit(r *http.Request, entry auditlog.Action, err error, versions ...int64) {
 	if err != nil {
 		if toError(err).Status < http.StatusInternalServerError {
 			return
 		}
-		result = err.Error()
+		entry.Result = err.Error()
 	}
-	by, address := l.identifyAdministrator(r)
 	q := r.URL.Query()
-	entry := auditlog.Action{By: by, Address: address, Name: action, Keys: keys, User: r.PathValue("user"), Messages: q["id"], Reason: q.Get("reason"), Result: result}
+	entry.By, entry.Address = l.identifyAdministrator(r)
+	entry.User = cmp.Or(entry.User, r.PathValue("user"), q.Get("user"))
+	entry.Messages, entry.Reason = q["id"], q.Get("reason")
 	for _, id := range versions {
 		entry.Messages = append(entry.Messages, message.FormatID(id))
 	}

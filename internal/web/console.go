@@ -19,6 +19,7 @@ import (
 //
 //	index.html  the frame; loads main.js, which shows a screen for each path after the URL's #
 //	api.js      the only file that sends requests
+//	follow.js   keeps a screen up to date
 //	dom.js      the only file that creates elements; every text becomes a text node
 //
 //go:embed console
@@ -71,11 +72,14 @@ func (h *AdminHandler) ServeConsole(s ConsoleSettings) {
 	})))
 }
 
+// isFromConsole reports whether r says that the console has sent it.
+func isFromConsole(r *http.Request) bool { return r.Header.Get("Gopush-Console") != "" }
+
 // unstuffDots returns the key or user that a segment of the path of r stands for. Browsers cannot
 // send the segments "." and "..", even if they are percent-encoded. So the console adds two dots to
 // every name that has only dots.
 func unstuffDots(r *http.Request, segment string) string {
-	if len(segment) > 2 && strings.Trim(segment, ".") == "" && r.Header.Get("Gopush-Console") != "" {
+	if len(segment) > 2 && strings.Trim(segment, ".") == "" && isFromConsole(r) {
 		return segment[2:]
 	}
 	return segment

@@ -169,7 +169,7 @@ func (j *Journal) appendToFile(lines []byte) error {
 // rotate replaces previousFile by the entries in memory, and then removes currentFile.
 func (j *Journal) rotate(root *os.Root) error {
 	const temporaryFile = previousFile + ".tmp"
-	kept, _ := j.Find("", "", "", maxEntries) // Only an ID can be malformed.
+	kept, _ := j.Find(Query{Limit: maxEntries}) // Only an ID can be malformed.
 	file, err := root.OpenFile(temporaryFile, os.O_TRUNC|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -195,18 +195,40 @@ func (j *Journal) rotate(root *os.Root) error {
 // ErrID is returned by Find for a malformed entry ID.
 var ErrID = errors.New("this is not the ID of an entry")
 
-// Find returns at most limit entries, newest first. If key or user is not empty, it returns only
-// entries about that key or user. If after is not empty, it returns only entries that follow the
-// entry with that ID. That entry may belong to another node, or may no longer exist.
-func (j *Journal) Find(key, user, after string, limit int) (found []Entry, err error) {
-	last, ok := parseID(after)
-	if !ok && after != "" {
+// A Query selects entries. Its empty fields select all.
+type Query struct {
+	Key, User string
+	// OwnersOf returns the users for whom a key is reserved. An action on such a key concerns them
+	// too. It may be nil.
+	OwnersOf func(key string) []string
+	// After selects the entries that follow the entry with this ID. That entry may belong to another
+	// node, or may no longer exist.
+	After string
+	Limit int
+}
+
+// Find returns at most q.Limit entries, newest first.
+func (j *Journal) Find(q Query) (found []Entry, err error) {
+	last, ok := parseID(q.After)
+	if !ok && q.After != "" {
 		return nil, ErrID
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return j.entries.find(limit, func(e *Entry) bool {
-		matches := (key == "" || slices.Contains(e.Keys, key)) && (user == "" || e.User == user)
-		return matches && (after == "" || last.Compare(e) < 0)
+	return j.entries.find(q.Limit, func(e *Entry) bool {
+		return q.matchesKey(e) && q.matchesUser(e) && (q.After == "" || last.Compare(e) < 0)
 	}), nil
+}
+
+func (q *Query) matchesKey(e *Entry) bool { return q.Key == "" || slices.Contains(e.Keys, q.Key) }
+
+func (q *Query) matchesUser(e *Entry) bool {
+	if q.User == "" || e.User == q.User {
+		return true
+	}
+	// An action on one user does not concern the users who share a key with that user.
+	if e.User != "" || q.OwnersOf == nil {
+		return false
+	}
+	return slices.ContainsFunc(e.Keys, func(key string) bool { return slices.Contains(q.OwnersOf(key), q.User) })
 }

@@ -23,7 +23,7 @@ func openJournal(t *testing.T, dir string) *auditlog.Journal {
 
 func find(t *testing.T, j *auditlog.Journal, key string, limit int) []auditlog.Entry {
 	t.Helper()
-	found, err := j.Find(key, "", "", limit)
+	found, err := j.Find(auditlog.Query{Key: key, Limit: limit})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 
 // Routes returns the route of the admin listeners that sends test notifications.
 func (s *Service) Routes() []web.Route {
-	return []web.Route{{Pattern: "POST /v1/users/{user}/phones/test", Backend: true, JSON: devices.ForUser(s.serveTest)}}
+	return []web.Route{{Pattern: "POST /v1/users/{user}/phones/test", Backend: true, Audit: "test phones", JSON: devices.ForUser(s.serveTest)}}
 }
 
 func (s *Service) serveTest(r *http.Request, user string) (any, error) {
@@ -28,7 +28,7 @@ func (s *Service) serveTest(r *http.Request, user string) (any, error) {
 			row.Error = a.Err.Error()
 		}
 	})
-	return map[string]any{"results": rows}, err
+	return web.Audited{Response: map[string]any{"results": rows}, Result: map[string]int{"tested": len(rows)}}, err
 }
 
 var errRevoked = errors.New("the tokens of the user were revoked, and no message notifies the user after a revocation")
