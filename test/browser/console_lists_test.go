@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -33,6 +34,7 @@ type consoleList struct {
 }
 
 // expectList presses the button of l until the list ends, and compares the rows with the API.
+// The focus must move to the first of the added rows.
 func (p *tab) expectList(n *testkit.Node, l consoleList) {
 	p.t.Helper()
 	button := `[...document.querySelectorAll("main button")].find(b => b.textContent === ` + quoteJS(l.button) + ` && !b.disabled)`
@@ -48,16 +50,12 @@ func (p *tab) expectList(n *testkit.Node, l consoleList) {
 		if len(got) > l.size || p.evaluate(`Boolean(window.pressed = `+button+`)`) == "false" {
 			break
 		}
-		// The button keeps the focus from page to page, so Enter is enough after the first time.
-		if p.evaluate(`document.activeElement === pressed`) == "false" {
-			if len(got) != len(rows) || p.clicks > 0 {
-				p.t.Fatalf("%q has lost the focus after %d rows", l.button, len(got))
-			}
-			p.click(l.button)
-		} else {
-			p.press("Enter")
+		p.evaluate(`window.before = ` + read + `; pressed.focus()`)
+		p.press("Enter")
+		p.await(read + ` !== before`)
+		if !l.replaces {
+			p.expectValue(`document.activeElement.closest("tr, li") === document.querySelectorAll(`+quoteJS(l.cells)+`)[`+strconv.Itoa(len(rows))+`].closest("tr, li")`, "true")
 		}
-		p.await(`!pressed.isConnected`)
 	}
 	p.expectValue(`document.activeElement === document.body`, "false")
 

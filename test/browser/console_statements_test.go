@@ -95,7 +95,7 @@ func consoleSearch(t *testing.T, b *browser) {
 		p.awaitText("#foot", tt.command)
 	}
 	p.fill("main input", "feed:42")
-	p.awaitText("tbody", "No client is connected for feed:42")
+	p.awaitText("tbody", "No client is connected for \u2068feed:42")
 	p.openConsole(n.AdminURL("/#/constructor"))
 	p.awaitText("main", "There is no such screen")
 }
@@ -145,7 +145,8 @@ func consoleTriesOtherKeys(t *testing.T, b *browser) {
 	p.click("Listen")
 	p.awaitText(".inbox", `{"text":"Hello"}`)
 
-	p.fill("#key", " ")
+	p.fill("#key", "x")
+	p.evaluate(`document.execCommand("delete")`)
 	p.click("Push")
 	p.awaitText("#toast", "Enter a key")
 	p.expectClean(n.AdminURL(""))

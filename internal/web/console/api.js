@@ -108,6 +108,9 @@ export async function call(method, path, options = {}) {
 
 export const get = (path, query, signal) => call("GET", path, {query, signal});
 
+// maybe turns the failure of a request into the answer {error}.
+export const maybe = request => request.catch(error => ({error}));
+
 // segment returns a key or a user's ID as a part of a path. Browsers cannot send "." and "..", so a name that has only dots
 // gets two more, which the node removes.
 export const segment = name => /^\.+$/.test(name) ? `${name}..` : encodeURIComponent(name);
@@ -118,15 +121,24 @@ export const keyPath = (key, more = "") => `/v1/keys/${segment(key)}${more}`;
 // userPath returns the path of a user, whatever characters the user's ID has.
 export const userPath = (user, more = "") => `/v1/users/${segment(user)}${more}`;
 
-// isKnownUser reports whether a user with this ID has been online, or has a key or a phone. It never fails.
+// lookUp is like get for a name that the user has typed. If the node refuses the name, nothing has that name.
+const lookUp = (path, query, signal) => get(path, query, signal).catch(error => error.status < 500 ? {} : Promise.reject(error));
+
+// isKnownKey reports whether a key has had a stored message, or has subscribers.
+export const isKnownKey = key => lookUp(keyPath(key)).then(info => Boolean(info.last || info.subscribers));
+
+// isKnownUser reports whether a user with this ID has been online, or has a key or a phone. It fails only if that remains unknown.
 export async function isKnownUser(user, signal) {
-  const ask = (path, query) => get(userPath(user, path), query, signal).catch(() => ({}));
-  const [state, {keys}, {phones}] = await Promise.all([ask("", {}), ask("/keys", {limit: 1}), ask("/phones", {})]);
-  return Boolean(state.online || time(state.last_seen) || keys?.length || phones?.length);
+  const ask = (path, query) => lookUp(userPath(user, path), query, signal);
+  const answers = await Promise.allSettled([ask("", {}), ask("/keys", {limit: 1}), ask("/phones", {})]);
+  const [state, {keys}, {phones}] = answers.map(({value = {}}) => value), failed = answers.find(({reason}) => reason);
+  const isKnown = Boolean(state.online || time(state.last_seen) || keys?.length || phones?.length);
+  if (!isKnown && failed) throw failed.reason;
+  return isKnown;
 }
 
-// findUsersByName returns the IDs of the users whose names match text. It never fails.
-export const findUsersByName = text => get("/v1/connections", {name: text, limit: 100}).catch(() => {}).then(() => usersNamed(text));
+// findUsersByName returns the IDs of the users whose names match text.
+export const findUsersByName = text => lookUp("/v1/connections", {name: text, limit: 100}).then(() => usersNamed(text));
 
 // listen calls each({event, id, data}) for each Server-Sent Event of path until the stream ends. EventSource cannot send the API key.
 // https://html.spec.whatwg.org/multipage/server-sent-events.html#event-stream-interpretation

@@ -1,47 +1,49 @@
 // Audit: who changed what, from where, and why.
 
-import {drawFoot, empty, h, table, userLink} from "./dom.js";
+import {drawFoot, empty, h, keyLink, userLink} from "./dom.js";
 import {get} from "./api.js";
+import {asOf} from "./follow.js";
 import {PagedList} from "./pages.js";
-import {apart, capital, count, quoted, trim, when} from "./words.js";
+import {apart, capital, count, quoted, when} from "./words.js";
 import {link} from "./state.js";
 
-export async function audit({query, signal}) {
+export async function audit({query, signal, redraw}) {
   const wanted = {key: query.get("key") ?? "", user: query.get("user") ?? ""};
   const command = () => `gopush audit${wanted.key ? " " + quoted(wanted.key) : ""}${wanted.user ? " --user " + quoted(wanted.user) : ""}`;
-  const [list, rows] = table([["When"], ["Who"], ["From", "w2"], ["Node", "w3"], ["What"], ["Result", "w2"]]);
+  const columns = [["When"], ["Who"], ["From", "w2"], ["Node", "w3"], ["What"], ["Result"]];
   const fetchPage = async after => {
     const page = await get("/v1/audit", {...wanted, limit: 100, after}, signal);
     return {...page, items: page.entries};
   };
-  const pages = new PagedList({rows, row, fetchPage, none: () => none(wanted), nouns: ["entry", "entries"], idOf: e => e.id});
+  const pages = new PagedList({redraw, row, fetchPage, none: () => none(wanted), nouns: ["entry", "entries"], idOf: e => e.id});
   const field = (name, label) => h("input", {type: "search", "aria-label": label, placeholder: label, value: wanted[name], spellcheck: "false", oninput: e => {
-    wanted[name] = trim(e.target.value);
+    wanted[name] = e.target.value;
     history.replaceState(null, "", link("audit", "", wanted));
     drawFoot(command());
     pages.loadSoon();
   }});
   await pages.load();
-  return {title: "Audit", command: command(), body: [h("h1", {}, "Audit log"), h("section", {class: "panel", "aria-label": "Audit log"},
-    h("div", {class: "tools"}, field("key", "Key"), field("user", "User ID")), list, pages.foot)]};
+  return {title: "Audit", command: command(), body: () => [h("h1", {}, "Audit log"), h("section", {class: "panel", "aria-label": "Audit log"},
+    h("div", {class: "tools"}, field("key", "Key"), field("user", "User ID"), asOf(pages.readAt, () => pages.load())),
+    h("div", {class: "cards"}, pages.table(columns)), pages.foot({saysTime: false}))]};
 }
 
 function none({key, user}) {
   if (!key && !user) return empty("No actions are recorded", "This page lists who deleted messages, disconnected clients, revoked tokens or drained a node.");
   const subject = [key && `the key ${apart(key)}`, user && `the user ${apart(user)}`].filter(Boolean).join(" and ");
-  return empty(`No actions are recorded for ${subject}`, key ? "An action on many keys is found only by its first keys. " : "",
+  return empty(`No actions are recorded for ${subject}`, key ? "An action on many keys is found only by its first keys. " : "An action on a key that users share is listed under that key.",
     user ? null : h("a", {href: link("audit", "", {user: key})}, "See the actions on a user with this ID"));
 }
 
 const row = e => h("tr", {class: "row"}, h("td", {class: "nowrap"}, when(Date.parse(e.time))), h("td", {}, e.by), h("td", {class: "w2 nowrap"}, e.address || "–"), h("td", {class: "w3"}, e.node),
-  h("td", {class: "wrap"}, capital(e.action), e.result?.node ? ` of node ${e.result.node}` : "", (e.keys ?? []).map((key, i) => [i ? ", " : " of ", h("a", {class: "mono", href: link("key", key)}, key)]),
-    e.user ? [": user ", userLink(e.user)] : null, e.more_keys ? ` and ${count(e.more_keys)} more` : "", e.reason ? h("p", {class: "muted"}, `“${e.reason}”`) : null),
-  h("td", {class: "w2 muted wrap"}, words(e.result)));
+  h("td", {class: "wrap"}, capital(e.action), e.result?.node ? ` of node ${e.result.node}` : "", (e.keys ?? []).map((key, i) => [i ? ", " : " of ", keyLink(key)]),
+    e.more_keys ? ` and ${count(e.more_keys)} more` : "", e.user ? [": user ", userLink(e.user)] : null, e.reason ? h("p", {class: "muted"}, `“${e.reason}”`) : null),
+  h("td", {class: "muted wrap"}, words(e.result)));
 
 // words writes the node's answer as text: {"deleted":14} is "14 deleted".
 function words(result) {
   if (result === null || typeof result !== "object") return String(result ?? "");
-  const numbers = Object.entries(result).filter(([name, value]) => typeof value === "number" && ["deleted", "closed", "revoked", "disconnected", "cancelled"].includes(name));
+  const numbers = Object.entries(result).filter(([name, value]) => typeof value === "number" && ["deleted", "closed", "revoked", "disconnected", "cancelled", "tested"].includes(name));
   if (numbers.length) return numbers.map(([name, value]) => `${count(value)} ${name}`).join(", ");
   return Object.entries(result).filter(([name, value]) => typeof value === "string" && name !== "node" && name !== "phase").map(([name, value]) => `${name}: ${value}`).join(", ");
 }

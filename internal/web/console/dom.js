@@ -2,26 +2,30 @@
 
 import {nameOf} from "./names.js";
 import {link, onHere} from "./state.js";
+import {oddBlanks} from "./words.js";
 
 const svg = "http://www.w3.org/2000/svg";
 
-const withHandlers = new WeakSet();
-const hasHandlers = node => [node, ...node.querySelectorAll?.("*") ?? []].some(e => withHandlers.has(e));
+const handlers = new WeakMap(); // the event handlers of an element, by the type of the event
+
+function setHandlers(node, wanted = {}) {
+  for (const [type, handler] of Object.entries(handlers.get(node) ?? {})) node.removeEventListener(type, handler);
+  for (const [type, handler] of Object.entries(wanted)) node.addEventListener(type, handler);
+  handlers.set(node, wanted);
+}
 
 function fill(node, attributes, children) {
   for (const [name, value] of Object.entries(attributes ?? {})) {
     if (value === undefined || value === null || value === false) continue;
-    if (name.startsWith("on")) {
-      node.addEventListener(name.slice(2), value);
-      withHandlers.add(node);
-    } else if (name.startsWith("--")) node.style.setProperty(name, value);
+    if (name.startsWith("on")) setHandlers(node, {...handlers.get(node), [name.slice(2)]: value});
+    else if (name.startsWith("--")) node.style.setProperty(name, value);
     else node.setAttribute(name, value === true ? "" : value);
   }
   node.append(...texts(children));
   return node;
 }
 
-const texts = children => children.flat(4).filter(c => c !== undefined && c !== null && c !== false && c !== "");
+const texts = children => children.flat(Infinity).filter(c => c !== undefined && c !== null && c !== false && c !== "");
 
 // h returns an HTML element: h("a", {href: "#/", onclick: f, "--part": "50%"}, "text", element, [more]).
 export const h = (tag, attributes, ...children) => fill(document.createElement(tag), attributes, children);
@@ -31,30 +35,74 @@ export const s = (tag, attributes, ...children) => fill(document.createElementNS
 
 export const $ = id => document.getElementById(id);
 
-// refill replaces those children of node that have changed. The others stay where they are, or a click that has begun on one would be lost.
-// A child with an event handler always counts as changed, because a button that looks the same may do something else.
+// refill makes the children of node equal to the given ones. It changes the elements that are there where it can, because they hold
+// the focus, typed text, a scroll position, and a click that has begun. So the given elements may never appear in the page, and their
+// handlers must not refer to them. An element that stands for an item of a list needs the attribute data-id.
 export function refill(node, ...children) {
   const restoreFocus = rememberFocus(node);
-  const old = [...node.childNodes], wanted = texts(children);
-  wanted.forEach((child, i) => {
-    if (!old[i]) node.append(child);
-    else if (!(child instanceof Node && old[i].isEqualNode(child)) || hasHandlers(child)) old[i].replaceWith(child);
-  });
-  for (const rest of old.slice(wanted.length)) rest.remove();
+  patchChildren(node, texts(children).map(child => child instanceof Node ? child : new Text(child)));
   restoreFocus();
+}
+
+// Only a node with the same identity takes the place of another.
+const identityOf = node => `${node.nodeName} ${["data-id", "aria-label", "href", "class"].map(name => node.getAttribute?.(name)).find(Boolean)}`;
+
+function patchChildren(parent, wanted) {
+  const unused = Map.groupBy([...parent.childNodes], identityOf);
+  const children = wanted.map(child => {
+    const old = unused.get(identityOf(child))?.shift();
+    if (old) patch(old, child);
+    return old ?? child;
+  });
+  for (const old of [...unused.values()].flat()) old.remove();
+
+  let next = parent.firstChild;
+  for (const child of children) {
+    if (child === next) next = next.nextSibling;
+    else parent.insertBefore(child, next);
+  }
+}
+
+function patch(old, wanted) {
+  if (old instanceof Text) {
+    if (old.data !== wanted.data) old.data = wanted.data;
+    return;
+  }
+  // An element may have got its tabindex in order to hold the focus.
+  for (const name of old.getAttributeNames()) if (!wanted.hasAttribute(name) && name !== "tabindex") old.removeAttribute(name);
+  for (const {name, value} of wanted.attributes) {
+    if (old.getAttribute(name) === value) continue;
+    if (name === "style") old.style.cssText = value; // The page's policy forbids setting the attribute.
+    else old.setAttribute(name, value);
+  }
+  setHandlers(old, handlers.get(wanted));
+  patchChildren(old, [...wanted.childNodes]);
 }
 
 // rememberFocus returns a function to call after node has changed. If node has lost the keyboard's focus, that function
 // moves the focus to the control with the same label, or else to the surrounding panel.
 export function rememberFocus(node) {
-  const label = node.contains(document.activeElement) ? labelOf(document.activeElement) : null;
+  const focused = document.activeElement, label = node.contains(focused) ? labelOf(focused) : null;
+  const section = focused?.closest("section");
   return () => {
     if (label === null || node.contains(document.activeElement)) return;
-    const same = [...node.querySelectorAll("a, button, input, select")].find(e => labelOf(e) === label && !e.disabled);
-    const around = node.closest("section, main");
+    const around = section?.isConnected ? section : node.closest("main");
+    const same = [...(around ?? node).querySelectorAll("a, button, input, select")].find(e => labelOf(e) === label && !e.disabled);
     if (!same && around) around.tabIndex = -1;
     (same ?? around)?.focus({preventScroll: true});
   };
+}
+
+// reveal calls addRows for a button that extends a list, and then moves the focus to the first new row, unless the user has moved it meanwhile.
+export async function reveal(button, addRows) {
+  const section = button.closest("section"), rows = () => [...section.querySelectorAll("tbody tr, li")];
+  const earlier = new Set(rows());
+  await addRows();
+  const first = rows().find(row => !earlier.has(row));
+  if (!first || ![button, section].includes(document.activeElement)) return;
+  const control = first.querySelector("a, button");
+  if (!control) first.tabIndex = -1;
+  (control ?? first).focus();
 }
 
 const labelOf = e => `${e.tagName} ${e.getAttribute("aria-label") ?? e.textContent}`;
@@ -99,16 +147,21 @@ export function table(columns, ...rows) {
 // choice is a row of buttons of which one is pressed. options are [value, text].
 export function choice(label, options, chosen, choose, css = "") {
   const buttons = options.map(([value, text]) => h("button", {type: "button", "aria-pressed": String(value === chosen), onclick: e => {
-    for (const b of buttons) b.setAttribute("aria-pressed", String(b === e.currentTarget));
+    for (const b of e.currentTarget.parentNode.children) b.setAttribute("aria-pressed", String(b === e.currentTarget));
     choose(value);
   }}, text));
   return h("div", {class: `seg ${css}`, role: "group", "aria-label": label}, buttons);
 }
 
+// exact returns a key or a user's ID with marks on those blanks that one would not see.
+export const exact = name => name.split(oddBlanks).map((part, i) => i % 2 ? h("span", {class: "blank", title: "A space or an invisible character"}, part) : part);
+
+export const keyLink = (key, query) => h("a", {class: "mono", href: link("key", key, query)}, exact(key));
+
 // userLink links to the page of a user. The element bdi keeps an ID that is written from right to left from turning its surroundings around.
 export const userLink = user => !user ? h("span", {class: "muted"}, "anonymous")
-  : nameOf(user) ? [h("a", {href: link("user", user), title: user}, h("bdi", {}, nameOf(user))), " ", h("bdi", {class: "mono muted id"}, user)] // several users may have one name
-    : h("a", {class: "mono", href: link("user", user)}, h("bdi", {}, user));
+  : nameOf(user) ? [h("a", {href: link("user", user), title: user}, h("bdi", {}, nameOf(user))), " ", h("bdi", {class: "mono muted id"}, exact(user))] // several users may have one name
+    : h("a", {class: "mono", href: link("user", user)}, h("bdi", {}, exact(user)));
 
 export const meter = (part, high) => h("span", {class: `meter${high ? " high" : ""}`, "--part": `${Math.round(Math.min(1, part) * 100)}%`}, h("i"));
 

@@ -1,10 +1,11 @@
 // A key: its messages, what became of each, who is present, its receipts, and its connections.
 
-import {drawFoot, empty, h, panel, refill, table, userLink} from "./dom.js";
-import {findUsersByName, get, isKnownUser, keyPath} from "./api.js";
+import {drawFoot, empty, exact, h, keyLink, panel, reveal, table, userLink} from "./dom.js";
+import {findUsersByName, get, isKnownUser, keyPath, maybe} from "./api.js";
 import {nameOf, withNames} from "./names.js";
 import {ask} from "./ask.js";
-import {PagedList, upToLimit} from "./pages.js";
+import {asOf, follow} from "./follow.js";
+import {keptLists, upToLimit} from "./pages.js";
 import {getStatus} from "./pulse.js";
 import {ago, capital, compareIDs, count, duration, many, now, quoted, speaks, time, timeOfID, trim, when, without, apart, why as whyEnded} from "./words.js";
 import {link, me} from "./state.js";
@@ -27,19 +28,88 @@ const states = {
   read: ["read", ""], acknowledged: ["acknowledged", ""], sent: ["sent, not acknowledged", "warn"], waiting: ["waiting", "warn"], missed: ["missed", "warn"], unknown: ["not known", "muted"],
 };
 
-const maybe = request => request.catch(error => ({error}));
-
-export async function key({name, query, signal, show}) {
+export async function key({name, query, signal, show, redraw}) {
   if (!name) return {title: "Key", command: "gopush keys", body: [h("section", {class: "panel"}, empty("Which key?", "Type a key into the search field above, or choose one of ", h("a", {href: link("keys")}, "all keys")))]};
-  const user = query.get("user") ?? "", forUser = user ? ` --user ${quoted(user)}` : ""; // the outcomes may be those of one user
-  const payloads = new Map();
-  // The function for a list returns its first page, or the page that its argument selects.
+  const user = query.get("user") ?? "", subject = {name, user, signal}; // the outcomes may be those of one user
+  const fetchers = fetchersOf(subject);
+  let chosen = query.get("id"), answer; // the message that is explained, and its explanation
+  let questions = 0, hasUsers = Boolean(user);
+  const command = () => `gopush why ${quoted(name)}${chosen ? " " + chosen : ""}${user ? ` --user ${quoted(user)}` : ""}`;
+
+  const read = async previous => {
+    const asked = questions;
+    const [data, explained] = await Promise.all([readKey(subject, fetchers, previous), previous && chosen && fetchExplanation(subject, chosen, previous.newest.items)]);
+    return {...data, explained, asked};
+  };
+  const changed = () => {
+    const {explained, asked, newest} = live.data;
+    if (explained && asked === questions) answer = {...explained, opened: answer?.opened ?? new Set(), isUpdate: true};
+    if (!chosen && newest.items.length) tell(newest.items[0].id);
+    redraw();
+  };
+  // The node examines each connection and each position of the key, up to 10,000.
+  const live = await follow({read, changed, isCostly: ({past, receipts}) => Boolean(past.more || receipts.next), signal});
+  const lists = keptLists(live, redraw);
+
+  const tell = async id => {
+    const question = ++questions;
+    chosen = id;
+    drawFoot(command());
+    redraw();
+    const explained = await fetchExplanation(subject, id, live.data.newest.items);
+    if (question !== questions) return;
+    answer = {...explained, opened: new Set()};
+    redraw();
+  };
+  const choose = id => {
+    history.replaceState(null, "", link("key", name, {id, user})); // a reload shows it again, and a colleague who gets the link sees it, too
+    tell(id);
+    if (innerWidth <= 900) document.querySelector(".why").scrollIntoView({behavior: "smooth"});
+  };
+  const row = m => {
+    const [words, css] = m.receipt === "sent" ? ["sent", "warn"] : states[m.receipt] ?? outcomes[m.outcome] ?? [m.outcome, ""];
+    return h("li", {}, h("button", {type: "button", "aria-current": String(m.id === chosen), onclick: () => choose(m.id)},
+      h("span", {class: "text"}, senderOf(m.stored), eventOf(m.stored), preview(m.stored) ?? m.id), h("time", {}, when(time(m.time) ?? timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
+  };
+  chosen ??= live.data.newest.items[0]?.id;
+  if (chosen) tell(chosen);
+
+  const body = () => {
+    const {info, newest, past, groups, owner, presence, isUserToo, receipts, browsers, similar} = live.data;
+    const {why, items: messages} = newest, connections = past.connections ?? [], missing = past.missing ?? [];
+    const older = lists("messages", newest, {row, fetchPage: fetchers.messages, nouns: ["message", "messages"], idOf: m => m.id});
+    hasUsers ||= [...connections, ...receipts.receipts ?? []].some(c => c.user); // The field stays, because the user may be typing.
+    const clients = info.subscribers ? many(info.subscribers, "connection") : "No client is connected";
+    const facts = [why.stream ? `Stream (${why.stream})` : "", missing.length ? `${clients}, ${without(missing)}` : clients, many(info.stored, "stored message"), info.last ? `last stored ${ago(timeOfID(info.last))}` : "nothing was ever stored", owner.node ? `owned by ${owner.node}` : ""].filter(Boolean).join(" · ");
+    return [
+      h("div", {class: "title"}, h("h1", {}, exact(name)), h("div", {class: "end"}, actions(name, show, Boolean(why.stream), signal)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"),
+        isUserToo ? [" · ", h("a", {href: link("user", name)}, "the user with this name")] : null, asOf(live.readAt, live.update))),
+      me.admin ? null : h("p", {class: "muted"}, "Your API key is read-only: payloads are hidden, and you cannot push, disconnect, revoke or delete."),
+      h("div", {class: "split"},
+        h("div", {class: "stack"},
+          h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), hasUsers ? askForUser(name, user) : null, h("ul", {class: "messages"}, older.rows()), older.foot(),
+            h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "Ask about any message, even one that was not stored, was replaced or has expired:" : why.error ? `The messages are not known: ${why.error.message}.` : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
+            info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
+          scheduledPanel(why, shownMessages, fetchers.why, lists), groupsPanel(groups, fetchers.groups, lists)),
+        h("div", {class: "stack"},
+          // A screen reader announces the answer to a question, but not each update.
+          h("section", {class: "panel why", hidden: !chosen, "aria-live": answer?.isUpdate && answer.id === chosen ? "off" : "polite", "aria-label": "Delivery of the message"},
+            answer && explain(answer, connections, Boolean(why.stream), redraw)),
+          receiptsPanel(receipts, fetchers.receipts, lists), webPushPanel(browsers, fetchers.browsers, lists),
+          presence.error?.code === "no_presence" ? null : presencePanel(presence, fetchers.presence, lists), membersPanel(past, fetchers.past, lists), connectionsPanel(past, fetchers.past, lists, user))),
+    ];
+  };
+  return {title: name, command: command(), body};
+}
+
+/** Returns a function for each list of a key. It fetches the first page, or the page that its argument selects. */
+function fetchersOf({name, user, signal}) {
   const withCursor = (path, field, query) => async after => {
     const page = await get(keyPath(name, path), {...query, after}, signal);
     return {...page, items: page[field] ?? []};
   };
-  const fetchers = {
-    messages: before => fetchMessages({name, user, before, payloads, signal}),
+  return {
+    messages: (before, known) => fetchMessages({name, user, before, signal}, known),
     groups: withCursor("/groups", "groups", {}),
     presence: withCursor("/presence", "clients", {limit: shownMembers}),
     receipts: withCursor("/receipts", "receipts", {user, limit: shownReceipts}),
@@ -47,76 +117,54 @@ export async function key({name, query, signal, show}) {
     past: async (limit = shownConnections) => ({limit, ...await get(keyPath(name, "/connections"), {user, limit}, signal)}),
     why: limit => get("/v1/why", {key: name, limit, before: "0-1"}, signal), // without messages
   };
+}
+
+/** Returns what the screen shows about a key. It takes what rarely changes from its previous result. */
+async function readKey({name, user, signal}, fetchers, previous) {
   const findOwner = async () => (me.nodes.length ? me : await getStatus(signal)).nodes.length > 1 ? get("/v1/cluster/owner", {key: name}, signal) : {};
   const [info, newest, past, groups, owner, presence, isUserToo, receipts, browsers] = await Promise.all([
-    get(keyPath(name), {}, signal), fetchers.messages(), maybe(fetchers.past()), maybe(fetchers.groups()), maybe(findOwner()),
-    maybe(fetchers.presence()), isKnownUser(name, signal), maybe(fetchers.receipts()), maybe(fetchers.browsers()),
+    get(keyPath(name), {}, signal), fetchers.messages(undefined, previous?.newest.items), maybe(fetchers.past()), maybe(fetchers.groups()), maybe(findOwner()),
+    maybe(fetchers.presence()), previous?.isUserToo ?? isKnownUser(name, signal).catch(() => null), maybe(fetchers.receipts()), maybe(fetchers.browsers()),
     maybe(get("/v1/connections", {key: name, user, sort: "connected", limit: 1000}, signal))]); // for the names of the users
-  const {why, items: messages} = newest;
-  const connections = past.connections ?? [];
-  const isUnused = !info.last && !info.subscribers && !connections.length; // perhaps it is a typing error: the answer about any message names similar keys
-  const similar = isUnused ? (await maybe(get("/v1/why", {key: name, id: `${Math.floor(now())}-0`}, signal))).similar ?? [] : [];
-
-  const answer = h("section", {class: "panel why", "aria-live": "polite", "aria-label": "Delivery of the message"}), list = h("ul", {class: "messages"});
-  let asked = 0, chosen;
-  const choose = id => {
-    history.replaceState(null, "", link("key", name, {id, user})); // a reload shows it again, and a colleague who gets the link sees it, too
-    tell(id);
-  };
-  const tell = async id => {
-    const question = ++asked;
-    chosen = id;
-    answer.hidden = false;
-    for (const li of list.children) li.firstChild.setAttribute("aria-current", String(li.dataset.id === id));
-    drawFoot(`gopush why ${quoted(name)} ${id}${forUser}`);
-    const explained = await maybe(get("/v1/why", {key: name, id, user}, signal));
-    const found = explained.id ?? id;
-    if (me.admin && explained.id && !payloads.has(found)) await readPayloads(name, {after: idBefore(found), limit: 1}, payloads, signal);
-    if (question === asked && !signal.aborted) refill(answer, explain(id, explained, payloads.get(found), connections, Boolean(why.stream)));
-  };
-  const row = m => {
-    const [words, css] = m.receipt === "sent" ? ["sent", "warn"] : states[m.receipt] ?? outcomes[m.outcome] ?? [m.outcome, ""];
-    return h("li", {"data-id": m.id}, h("button", {type: "button", "aria-current": String(m.id === chosen), onclick: () => { choose(m.id); if (innerWidth < 900) answer.scrollIntoView({behavior: "smooth"}); }},
-      h("span", {class: "text"}, senderOf(payloads.get(m.id)), eventOf(payloads.get(m.id)), preview(payloads.get(m.id)) ?? m.id), h("time", {}, when(time(m.time) ?? timeOfID(m.id), true)), h("span", {class: `out ${css}`}, words)));
-  };
-  const older = new PagedList({rows: list, row, fetchPage: fetchers.messages, nouns: ["message", "messages"], idOf: m => m.id}).begin(newest);
-  const wanted = query.get("id") ?? messages[0]?.id;
-  if (wanted) tell(wanted);
-  else answer.hidden = true;
-
-  const facts = [why.stream ? `Stream (${why.stream})` : "", info.subscribers ? many(info.subscribers, "connection") : "No client is connected", many(info.stored, "stored message"), info.last ? `last stored ${ago(timeOfID(info.last))}` : "nothing was ever stored", owner.node ? `owned by ${owner.node}` : ""].filter(Boolean).join(" · ");
-  return {title: name, command: `gopush why ${quoted(name)}${wanted ? " " + wanted : ""}${forUser}`, body: [
-    h("div", {class: "title"}, h("h1", {}, name), h("div", {class: "end"}, actions(name, show, Boolean(why.stream), signal)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"),
-      isUserToo ? [" · ", h("a", {href: link("user", name)}, "the user with this name")] : null)),
-    me.admin ? null : h("p", {class: "muted"}, "Your API key is read-only: payloads are hidden, and you cannot push, disconnect, revoke or delete."),
-    h("div", {class: "split"},
-      h("div", {class: "stack"},
-        h("section", {class: "panel", "aria-label": "Messages"}, h("header", {}, h("h2", {}, "Was a message delivered?")), user || [...connections, ...receipts.receipts ?? []].some(c => c.user) ? askForUser(name, user) : null, list, older,
-          h("div", {class: "hint"}, h("p", {}, why.note ? `${why.note} Ask about a message:` : messages.length ? "Ask about any message, even one that was not stored, was replaced or has expired:" : why.error ? `The messages are not known: ${why.error.message}.` : ["No message is stored. ", me.admin ? [h("a", {href: link("try", "", {key: name})}, "Push one"), ", or ask"] : "Ask", " about a message that has expired:"]), askAbout(choose),
-          info.last || info.subscribers ? null : h("p", {}, similar.length ? ["Did you mean ", links(similar), "? "] : "Not the right key? ", "See ", h("a", {href: link("keys", "", {prefix: name})}, "the keys that begin with this name"), "."))),
-        scheduledPanel(why, shownMessages, fetchers.why), groupsPanel(groups, fetchers.groups)),
-      h("div", {class: "stack"}, answer, receiptsPanel(receipts, fetchers.receipts), webPushPanel(browsers, fetchers.browsers),
-        presence.error?.code === "no_presence" ? null : presencePanel(presence, fetchers.presence), membersPanel(past, fetchers.past), connectionsPanel(past, fetchers.past, user))),
-  ]};
+  const isUnused = !info.last && !info.subscribers && !past.connections?.length; // perhaps it is a typing error: the answer about any message names similar keys
+  const similar = previous?.similar ?? (isUnused ? (await maybe(get("/v1/why", {key: name, id: `${Math.floor(now())}-0`}, signal))).similar ?? [] : []);
+  return {info, newest, past, groups, owner, presence, isUserToo, receipts, browsers, similar};
 }
 
-/** Adds a page of the stored messages of a key to the map payloads, and returns the page. It never fails. */
-async function readPayloads(name, query, payloads, signal) {
-  const page = me.admin ? await maybe(get(keyPath(name, "/messages"), query, signal)) : {}; // only these see payloads
-  for (const m of page.messages ?? []) payloads.set(m.id, m);
-  return page;
+/** Returns a page of the stored messages of a key. It never fails. */
+const readStored = (name, query, signal) => me.admin ? maybe(get(keyPath(name, "/messages"), query, signal)) : {}; // only these see payloads
+
+/**
+ * Returns the page with the outcomes of the newest messages before an ID. Each item has its message in the field "stored".
+ * A message never changes, so the items "known" of an earlier page save reading it again.
+ */
+async function fetchMessages({name, user, before, signal}, known = []) {
+  const read = before => readStored(name, {reverse: 1, limit: shownMessages, before}, signal);
+  const why = await maybe(get("/v1/why", {key: name, user, limit: shownMessages, before}, signal));
+  if (why.error) {
+    const {messages, next} = await read(before);
+    if (before && !messages) throw why.error;
+    return {why, items: (messages ?? []).map(stored => ({id: stored.id, outcome: "", stored})), next};
+  }
+
+  const byID = new Map(known.map(({id, stored}) => [id, stored]));
+  const isLacking = (m, next) => !byID.get(m.id) && (!next || compareIDs(m.id, next) < 0);
+  for (let next = before; why.messages.some(m => isLacking(m, next));) { // Large payloads take several pages.
+    const page = await read(next);
+    for (const stored of page.messages ?? []) byID.set(stored.id, stored);
+    next = page.next;
+    if (!next) break;
+  }
+  const items = why.messages.map(m => ({...m, stored: byID.get(m.id)})).concat(why.gone ?? []);
+  return {why, items: items.sort((a, b) => compareIDs(b.id, a.id)), next: why.more && why.messages.at(-1)?.id};
 }
 
-/** Returns the page with the outcomes of the newest messages before an ID, and adds their payloads to the map payloads. */
-async function fetchMessages({name, user, before, payloads, signal}) {
-  const read = before => readPayloads(name, {reverse: 1, limit: shownMessages, before}, payloads, signal);
-  let [why, stored] = await Promise.all([maybe(get("/v1/why", {key: name, user, limit: shownMessages, before}, signal)), read(before)]);
-  if (why.error && before && !stored.messages) throw why.error;
-  if (why.error) return {why, items: (stored.messages ?? []).map(({id}) => ({id, outcome: ""})), next: stored.next};
-
-  const oldest = why.messages.at(-1)?.id;
-  while (oldest && stored.next && compareIDs(stored.next, oldest) > 0) stored = await read(stored.next); // Large payloads take several pages.
-  return {why, items: why.messages.concat(why.gone ?? []).sort((a, b) => compareIDs(b.id, a.id)), next: why.more && oldest};
+/** Returns the explanation of a message, and the message if it is still stored. It never fails. */
+async function fetchExplanation({name, user, signal}, id, listed) {
+  const why = await maybe(get("/v1/why", {key: name, id, user}, signal));
+  if (why.error) return {id, why, message: listed.find(m => m.id === id)?.stored};
+  const {messages} = await readStored(name, {after: idBefore(why.id), limit: 1}, signal);
+  return {id, why, message: messages?.find(m => m.id === why.id)};
 }
 
 /** Returns the highest possible message ID below id. */
@@ -129,31 +177,29 @@ function idBefore(id) {
  * Returns a table that shows a first page, and its footer.
  * @param {Array} columns as for the function table
  * @param {import("./pages.js").Page} page
- * @param {object} options as for PagedList
+ * @param {object} options as for PagedList, and the result of keptLists as "lists"
  */
-function pagedTable(columns, page, options) {
-  const [list, rows] = table(columns);
-  return [list, new PagedList({rows, atFirst: shownRows, ...options}).begin(page)];
+function pagedTable(columns, page, {lists, ...options}) {
+  const list = lists(options.nouns[0], page, {atFirst: shownRows, ...options});
+  return [list.table(columns), list.foot()];
 }
 
 /**
  * Shortens a long table or list, and returns it with a button that shows the remaining rows.
  * @param {HTMLElement} element
  * @param {HTMLElement} body the parent of the rows
+ * @param {{opened: Set<string>, redraw: () => void}} state opened has the tag names of the bodies that stay whole
  * @returns {HTMLElement[]}
  */
-function shortened(element, body = element) {
+function shortened(element, body, {opened, redraw}) {
   const rest = [...body.children].slice(shownRows);
-  if (rest.length < shownRows / 2) return [element];
+  if (rest.length < shownRows / 2 || opened.has(body.tagName)) return [element];
   for (const row of rest) row.remove();
   const showRest = () => {
-    body.append(...rest);
-    more.remove();
-    rest[0].tabIndex = -1;
-    rest[0].focus();
+    opened.add(body.tagName);
+    redraw();
   };
-  const more = h("div", {class: "hint"}, h("button", {type: "button", onclick: showRest}, `Show ${count(rest.length)} more`));
-  return [element, more];
+  return [element, h("div", {class: "hint"}, h("button", {type: "button", onclick: e => reveal(e.currentTarget, showRest)}, `Show ${count(rest.length)} more`))];
 }
 
 // askAbout is a field for the ID of any message, also one that is not stored.
@@ -161,29 +207,31 @@ const askAbout = choose => h("form", {class: "line", onsubmit: e => { e.preventD
   h("input", {name: "id", "aria-label": "Message ID", placeholder: "Message ID", spellcheck: "false", autocomplete: "off"}), h("button", {}, "Ask"));
 
 // askForUser is a field that restricts the page to one user.
-const askForUser = (name, user) => h("div", {class: "hint"}, h("form", {class: "line", onsubmit: async e => { e.preventDefault(); location.hash = link("key", name, {user: await userFor(trim(e.target.elements.user.value))}); }},
+const askForUser = (name, user) => h("div", {class: "hint filter"}, h("form", {class: "line", onsubmit: async e => { e.preventDefault(); location.hash = link("key", name, {user: await userFor(e.target.elements.user.value)}); }},
   h("input", {name: "user", "aria-label": "User", placeholder: "All users", value: user, spellcheck: "false", autocomplete: "off"}), h("button", {}, "Filter")));
 
 // userFor returns the ID of the only user whose name matches text, unless text is the ID of a user.
-async function userFor(text) {
+async function userFor(typed) {
+  const text = trim(typed);
+  if (text !== typed && await isKnownUser(typed)) return typed;
   const users = !text || await isKnownUser(text) ? [] : await findUsersByName(text);
   return users.length === 1 ? users[0] : text;
 }
 
 // membersPanel lists the members of a Pusher presence channel, or returns null for any other key.
-function membersPanel(past, fetchPast) {
+function membersPanel(past, fetchPast, lists) {
   if (!past.members) return null;
   const toPage = ({members = [], num_members: total, limit}) => upToLimit(members, total > members.length, limit);
   return panel("Members", h("span", {class: "muted small"}, many(past.num_members, "user")),
-    pagedTable([["User"]], toPage(past), {fetchPage: limit => fetchPast(limit).then(toPage), nouns: ["member", "members"], row: user => h("tr", {}, h("td", {class: "cut user"}, userLink(user)))}));
+    pagedTable([["User"]], toPage(past), {lists, fetchPage: limit => fetchPast(limit).then(toPage), nouns: ["member", "members"], row: user => h("tr", {"data-id": user}, h("td", {class: "cut user"}, userLink(user)))}));
 }
 
-function presencePanel(page, fetchPage) {
+function presencePanel(page, fetchPage, lists) {
   const {num_clients: total, num_users: users, missing, error} = page;
   if (error) return panel("Presence", null, empty("Not known", error.message));
   if (!total) return panel("Presence", null, missing?.length ? empty("Not known", `Nobody is present, ${without(missing)}.`) : empty("Nobody is present", "The subscribers of this key are listed here."));
   return panel("Presence", h("span", {class: "muted small"}, `${many(users, "user")}, ${many(total, "connection")}`),
-    pagedTable([["User"], ["Client ID", "w2"], ["Info"]], page, {fetchPage, nouns: ["client", "clients"], idOf: c => c.client,
+    pagedTable([["User"], ["Client ID", "w2"], ["Info"]], page, {lists, fetchPage, nouns: ["client", "clients"], idOf: c => c.client,
       row: c => h("tr", {}, h("td", {class: "cut user"}, userLink(c.user)), h("td", {class: "mono w2"}, c.client), h("td", {class: "mono cut"}, c.info === undefined ? "" : JSON.stringify(c.info)))}));
 }
 
@@ -207,12 +255,12 @@ const deviceCell = (device, none) => h("td", {class: "cut user", title: device},
  * @param {{receipts?: object[], next?: string, error?: Error}} page
  * @returns {HTMLElement | null}
  */
-function receiptsPanel(page, fetchPage) {
+function receiptsPanel(page, fetchPage, lists) {
   const {receipts, error} = page;
   if (error) return panel("Receipts", null, empty("Not known", error.message));
   if (!receipts.length) return null;
   return panel("Receipts", null, pagedTable([["User"], ["Device"], ["Acknowledged"], [receipts.every(r => r.device) ? "Waiting" : "Unread", "num"]], page, {
-    fetchPage, nouns: ["receipt", "receipts"], idOf: r => JSON.stringify([r.user, r.token, r.device]),
+    lists, fetchPage, nouns: ["receipt", "receipts"], idOf: r => JSON.stringify([r.user, r.token, r.device]),
     row: r => h("tr", {}, holderCell(r), deviceCell(r.device, "read marker"),
       h("td", {class: "nowrap", title: r.time ? `up to the message ${r.acknowledged}` : null}, r.time ? when(time(r.time)) : h("span", {class: "muted"}, "nothing yet")),
       h("td", {class: "num"}, count(r.unread), r.more_unread ? "+" : ""))}));
@@ -223,11 +271,11 @@ function receiptsPanel(page, fetchPage) {
  * @param {{subscriptions?: object[], next?: string, error?: Error}} page
  * @returns {HTMLElement | null}
  */
-function webPushPanel(page, fetchPage) {
+function webPushPanel(page, fetchPage, lists) {
   if (page.error) return panel("Web Push subscriptions", null, empty("Not known", page.error.message));
   if (!page.items.length) return null;
   return panel("Web Push subscriptions", null, pagedTable([["User"], ["Push service"], ["Expires"]], page, {
-    fetchPage, nouns: ["subscription", "subscriptions"], idOf: s => s.id,
+    lists, fetchPage, nouns: ["subscription", "subscriptions"], idOf: s => s.id,
     row: s => h("tr", {}, holderCell(s), h("td", {class: "cut user mono", title: s.service}, s.service),
       h("td", {class: "nowrap", title: `renewed ${when(time(s.renewed))}`}, when(time(s.expires))))}));
 }
@@ -235,17 +283,18 @@ function webPushPanel(page, fetchPage) {
 /**
  * Returns a table with the state of one message for each user and device, or null.
  * @param {{receipts?: object[], more_receipts?: boolean}} why
+ * @param {object} state as for shortened
  * @returns {HTMLElement | null}
  */
-function stateTable({receipts, more_receipts: more}) {
+function stateTable({receipts, more_receipts: more}, state) {
   if (!receipts) return null;
   // The row of a user or token comes before the rows of its devices.
   const repeatsOnlyDevice = (r, i) => !r.device && receipts[i + 1]?.device && !receipts[i + 2]?.device && receipts[i + 1].state === r.state;
   const rows = receipts.filter((r, i) => !repeatsOnlyDevice(r, i));
   return h("div", {class: "states"}, shortened(...table([["User"], ["Device"], ["State"], ["Last confirmed", "w2"]], rows.map(r => {
     const [words, css] = states[r.state] ?? [r.state, ""];
-    return h("tr", {}, holderCell(r), deviceCell(r.device, "any"), h("td", {class: `wrap ${css}`}, words), h("td", {class: "nowrap w2"}, r.time ? when(time(r.time), true) : ""));
-  }))), more ? h("p", {class: "muted small"}, "There are more users. Filter by user to see them.") : null);
+    return h("tr", {"data-id": JSON.stringify([r.user, r.token, r.device])}, holderCell(r), deviceCell(r.device, "any"), h("td", {class: `wrap ${css}`}, words), h("td", {class: "nowrap w2"}, r.time ? when(time(r.time), true) : ""));
+  })), state), more ? h("p", {class: "muted small"}, "There are more users. Filter by user to see them.") : null);
 }
 
 const senderOf = m => m?.sender?.user ? [h("bdi", {class: "sender", title: m.sender.user}, nameOf(m.sender.user) ?? m.sender.user), " "] : null;
@@ -300,25 +349,26 @@ function preview(m) {
   return text(m).slice(0, 200) || "(empty)";
 }
 
-const links = keys => keys.map((k, i) => [i ? ", " : "", h("a", {class: "mono", href: link("key", k)}, k)]);
+const links = keys => keys.map((k, i) => [i ? ", " : "", keyLink(k)]);
 
-function explain(id, why, message, connections, isStream) {
+function explain({id, why, message, opened}, connections, isStream, redraw) {
   const facts = h("dl", {class: "payload"}, message ? [h("dt", {}, "Payload"), h("dd", {}, long(text(message))), metaOf(message), h("dt", {}, "Stored until"), h("dd", {}, message.expires ? when(Date.parse(message.expires)) : isStream ? "the stream expires" : "it is trimmed")] : null,
     h("dt", {}, "ID"), h("dd", {}, h("code", {}, id)));
   if (why.error) return [h("h2", {}, "Not known"), h("p", {class: "because"}, why.error.message), facts];
   const [, title, rest] = /^(.*?[.!?])(?:\s+(.*))?$/s.exec(why.text) ?? ["", why.text, ""];
+  const steps = h("ol", {class: "steps"}, why.events.map(e => h("li", {"data-id": e.time}, h("time", {}, when(Date.parse(e.time), true)), h("p", {}, capital(withNames(e.text))))));
   return [h("h2", {}, withNames(title).replace(/\.$/, "")), rest ? h("p", {class: "because"}, withNames(rest)) : null, why.do ? h("p", {class: "because"}, h("strong", {}, "What to do: "), why.do) : null,
     why.similar?.length ? h("p", {class: "because"}, "Similar keys: ", links(why.similar)) : null,
-    stateTable(why), why.outcome === "signal" ? null : timeline(why, connections, now()),
-    shortened(h("ol", {class: "steps"}, why.events.map(e => h("li", {}, h("time", {}, when(Date.parse(e.time), true)), h("p", {}, capital(withNames(e.text))))))),
+    stateTable(why, {opened, redraw}), why.outcome === "signal" ? null : timeline(why, connections, now()),
+    shortened(steps, steps, {opened, redraw}),
     facts];
 }
 
-function groupsPanel(page, fetchPage) {
+function groupsPanel(page, fetchPage, lists) {
   if (page.error) return panel("Consumer groups", null, empty("Not known", page.error.message));
   if (!page.items.length) return null;
   return panel("Consumer groups", null, pagedTable([["Group"], ["Read up to"], ["To read", "num"], ["Unacknowledged", "num"]], page, {
-    fetchPage, nouns: ["group", "groups"], idOf: g => JSON.stringify([g.name, g.user]),
+    lists, fetchPage, nouns: ["group", "groups"], idOf: g => JSON.stringify([g.name, g.user]),
     row: g => h("tr", {}, h("td", {class: "mono cut"}, g.user ? `${g.name} of user ${g.user}` : g.name), h("td", {class: "nowrap"}, g.read_up_to ? when(timeOfID(g.read_up_to)) : "–"),
       h("td", {class: "num"}, g.waiting < 0 ? "not known" : count(g.waiting)), h("td", {class: "num"}, count(g.pending)))}));
 }
@@ -329,21 +379,21 @@ function describeEnd(c) {
   return c.reason ? whyEnded(c.reason) : "ended";
 }
 
-function connectionsPanel(past, fetchPast, user) {
+function connectionsPanel(past, fetchPast, lists, user) {
   return panel(user ? "Connections of this user to this key" : "Connections of this key", time(past.since) ? h("span", {class: "muted small"}, `since ${when(time(past.since))}`) : null,
-    past.error ? empty("Not known", past.error.message) : connectionTable(past, fetchPast));
+    past.error ? empty("Not known", past.error.message) : connectionTable(past, fetchPast, lists));
 }
 
-function connectionTable(past, fetchPast) {
+function connectionTable(past, fetchPast, lists) {
   const {connections, missing, more} = past;
   if (!connections.length && missing.length) return empty("Not known", `${missing.join(", ")} did not respond. The other nodes have recorded no connection.`);
   if (!connections.length) return empty("No connection is recorded", "Current and past connections of this key are listed here.");
   const hasUsers = more || connections.some(c => c.user);
   const toPage = ({connections, more, limit, missing}) => upToLimit(connections, more, limit, missing);
   const columns = [...hasUsers ? [["User"]] : [], ["Address", hasUsers ? "w2" : null], ["Protocol", "w3"], ["Node", "w2"], ["Connected"], ["Duration", "num w3"], ["State"]];
-  return pagedTable(columns, toPage(past), {fetchPage: limit => fetchPast(limit).then(toPage), nouns: ["connection", "connections"], row: c => {
+  return pagedTable(columns, toPage(past), {lists, fetchPage: limit => fetchPast(limit).then(toPage), nouns: ["connection", "connections"], row: c => {
     const began = Date.parse(c.connected), ended = c.ended ? Date.parse(c.ended) : null;
-    return h("tr", {}, hasUsers ? h("td", {class: "cut user"}, c.refused && !c.user ? h("span", {class: "muted"}, "not known") : userLink(c.user)) : null, h("td", {class: hasUsers ? "nowrap w2" : "nowrap"}, c.address), h("td", {class: "w3"}, speaks(c.speaks)), h("td", {class: "w2"}, c.node), h("td", {class: "nowrap"}, when(began)), h("td", {class: "num w3"}, c.refused ? "" : duration((ended ?? now()) - began)),
+    return h("tr", {"data-id": `${c.node} ${c.address} ${c.connected}`}, hasUsers ? h("td", {class: "cut user"}, c.refused && !c.user ? h("span", {class: "muted"}, "not known") : userLink(c.user)) : null, h("td", {class: hasUsers ? "nowrap w2" : "nowrap"}, c.address), h("td", {class: "w3"}, speaks(c.speaks)), h("td", {class: "w2"}, c.node), h("td", {class: "nowrap"}, when(began)), h("td", {class: "num w3"}, c.refused ? "" : duration((ended ?? now()) - began)),
       h("td", {class: "wrap"}, c.refused ? h("span", {class: "warn"}, `refused${c.refused > 1 ? ` ${count(c.refused)} times` : ""}: ${whyEnded(c.reason)}`) : ended === null ? h("span", {class: "state"}, "connected") : describeEnd(c)));
   }});
 }

@@ -1,8 +1,8 @@
 // The frame around the screens: which is shown, who looks, and whether the node answers.
 
 import {$, drawFoot, empty, h, icons, refill, released, rememberFocus, toast} from "./dom.js";
-import {apiKey, describeFailure, findUsersByName, get, isKnownUser, keep, keyPath, lacksKey, onRefusal, proxy, Refusal, Unreachable} from "./api.js";
-import {capital, clock, duration, isAddress, now, trim, when} from "./words.js";
+import {apiKey, describeFailure, findUsersByName, get, isKnownKey, isKnownUser, keep, lacksKey, onRefusal, proxy, Refusal, Unreachable} from "./api.js";
+import {capital, duration, isAddress, now, trim, when} from "./words.js";
 import {pulse, start, watch} from "./pulse.js";
 import {link, me, node} from "./state.js";
 import {overview} from "./overview.js";
@@ -13,7 +13,7 @@ import {tryIt} from "./try.js";
 import {audit} from "./audit.js";
 
 // A screen gets {name, query, signal} from the URL and returns {title, command, body}. When another one is shown, signal ends what it has begun.
-// show runs it again.
+// show runs it again. If body is a function, redraw calls it again and updates the page with refill.
 const screens = {__proto__: null, "": overview, connections, user, keys, key, try: tryIt, audit};
 const menu = [["", "Overview"], ["connections", "Connections"], ["keys", "Keys"], ["try", "Try it"], ["audit", "Audit"]];
 
@@ -36,9 +36,10 @@ export async function show({focus = false} = {}) {
   chosen = screen === "key" ? "keys" : screen === "user" ? "connections" : screen;
   drawMenu();
   $("main").setAttribute("aria-busy", "true");
-  let shown;
+  let shown, isDrawn = false;
+  const redraw = () => { if (isDrawn && !ended.signal.aborted) refill($("main"), shown.body()); };
   try {
-    shown = await (screens[screen] ?? nowhere)({...at, signal: ended.signal, show});
+    shown = await (screens[screen] ?? nowhere)({...at, signal: ended.signal, show, redraw});
     retryAt = Infinity;
   } catch (error) {
     if (ended.signal.aborted) return;
@@ -53,7 +54,8 @@ export async function show({focus = false} = {}) {
   if (ended.signal.aborted) return;
   document.title = `${shown.title} · gopush`;
   const restoreFocus = rememberFocus($("main"));
-  $("main").replaceChildren(...shown.body.filter(Boolean));
+  $("main").replaceChildren(...(Array.isArray(shown.body) ? shown.body : shown.body()).flat().filter(Boolean));
+  isDrawn = true;
   restoreFocus();
   $("main").removeAttribute("aria-busy");
   drawFoot(shown.command);
@@ -78,7 +80,7 @@ function drawLink() {
   document.body.dataset.stale = pulse.lost;
   $("link").className = pulse.lost ? "down" : "";
   const others = node.isPublic ? [] : me.nodes.filter(n => n.address && n.address !== location.host);
-  refill($("link"), !pulse.lost ? [] : [`No response for ${duration(now() - pulse.heard)}. The data on this page is from ${clock(pulse.heard)}. `,
+  refill($("link"), !pulse.lost ? [] : [`No response for ${duration(now() - pulse.heard)}. Nothing on this page is newer than ${when(pulse.heard)}. `,
     proxy.wantsSignIn ? "Your session at the proxy has ended. Reload the page to sign in again."
       : others.length ? ["The console of another node may know more: ", others.map((n, i) => [i ? ", " : "", h("a", {href: `${location.protocol}//${n.address}/`}, n.name)]), "."]
       : "Check the node's log and its machine."]);
@@ -155,19 +157,29 @@ function setTheme(name) {
 function nextTheme() { setTheme(themes[(themes.indexOf(document.documentElement.dataset.theme) + 1) % themes.length]); }
 
 // linkFor returns the link for a search: to a key, to the user with this ID, to the clients at this address, or to the users with this name. The page of a key links to a user with the same ID.
-async function linkFor(text) {
-  const [isKey, isUser] = await Promise.all([get(keyPath(text)).then(info => info.last || info.subscribers, () => false), isKnownUser(text)]);
-  if (isKey || isUser) return link(isKey ? "key" : "user", text);
+// It fails if the node cannot say what the text is.
+async function linkFor(typed) {
+  const text = trim(typed), names = [...new Set([typed, text])];
+  const links = await Promise.allSettled(names.flatMap(name => [
+    isKnownKey(name).then(isKey => isKey && link("key", name)), isKnownUser(name).then(isUser => isUser && link("user", name))]));
+  const found = links.find(({value}) => value), failed = links.find(({reason}) => reason);
+  if (found) return found.value;
   if (isAddress(text)) return link("connections", "", {address: text});
   const users = await findUsersByName(text);
-  return users.length > 1 ? link("connections", "", {name: text}) : users.length ? link("user", users[0]) : link("key", text);
+  if (users.length) return users.length > 1 ? link("connections", "", {name: text}) : link("user", users[0]);
+  if (failed) throw failed.reason;
+  return link("key", text);
 }
 
 $("find").addEventListener("submit", async e => {
   e.preventDefault();
-  const wanted = trim($("q").value);
+  const typed = $("q").value;
+  if (!trim(typed)) return;
+  const target = await linkFor(typed).catch(error => toast(`The search has failed: ${error.message}.`));
+  if (!target || $("q").value !== typed) return;
   $("q").value = "";
-  if (wanted) location.hash = await linkFor(wanted);
+  if (new URL(target, location.href).href === location.href) show({focus: true});
+  else location.hash = target;
 });
 
 addEventListener("keydown", e => {

@@ -1,9 +1,10 @@
 // Overview: is it well, what is wrong, and what to do.
 
-import {$, choice, empty, h, icons, isUsed, meter, panel, refill, table, toast} from "./dom.js";
+import {choice, empty, h, icons, keyLink, meter, panel, refill, table, toast} from "./dom.js";
 import {call, get} from "./api.js";
 import {ask} from "./ask.js";
 import {charts, History} from "./chart.js";
+import {follow} from "./follow.js";
 import {ago, bytes, capital, count, duration, many, millis, now, rate, since, time, why} from "./words.js";
 import {getStatus, pulse, watch} from "./pulse.js";
 import {link, me, node as thisNode} from "./state.js";
@@ -11,17 +12,24 @@ import {firstDay} from "./try.js";
 
 let minutes = 15; // that the charts show
 
-const refreshEvery = 5000; // ms
 const newsAfter = 2100; // ms until all nodes tell of a change: they look at themselves every second, and are asked as often
 
 export async function overview({signal, show}) {
-  const slowest = () => get("/v1/connections", {show: "slow", limit: 5}, signal);
-  let [status, slow, past] = await Promise.all([getStatus(signal), slowest(), get("/v1/stats", {minutes}, signal)]);
-  if (await isFirstDay(status, signal)) return firstDay({signal, show});
+  const first = await getStatus(signal);
+  if (await isFirstDay(first, signal)) return firstDay({signal, show});
 
-  const verdict = h("div"), incomplete = h("span", {class: "muted small"}), problems = h("div"), nodes = nodeTable(() => setTimeout(() => refresh().catch(() => {}), newsAfter)), clients = h("div"), needs = h("tbody"), ends = h("div");
-  const history = new History(past), lines = charts(history);
+  let reads = 0;
+  const read = async previous => {
+    const [status, slow] = await Promise.all([previous ? getStatus(signal) : first, get("/v1/connections", {show: "slow", limit: 5}, signal)]);
+    const isPastDue = reads++ % 12 === 0 || status.missing.join() !== previous.past.missing.join();
+    return {status, slow, past: isPastDue ? await get("/v1/stats", {minutes}, signal) : previous.past};
+  };
+  const live = await follow({read, changed: () => draw(), signal});
+
+  const verdict = h("div"), incomplete = h("span", {class: "muted small"}), problems = h("div"), nodes = nodeTable(() => setTimeout(live.update, newsAfter)), clients = h("div"), needs = h("tbody"), ends = h("div");
+  const history = new History(live.data.past), lines = charts(history);
   const draw = () => {
+    const {status, slow, past} = live.data;
     refill(verdict, sayHowItIs(status));
     refill(problems, listProblems(status.problems));
     nodes.draw(status);
@@ -31,19 +39,11 @@ export async function overview({signal, show}) {
     refill(needs, status.needs.map(need => h("tr", {}, h("td", {}, h("span", {class: `state ${need.state === "working" ? "" : "bad"}`}, capital(need.name))),
       h("td", {class: need.state === "working" ? "muted" : "bad"}, need.text || need.state))));
   };
-  let refreshed = 0, begun = Date.now();
-  const refresh = async () => {
-    begun = Date.now();
-    [status, slow] = await Promise.all([getStatus(signal), slowest()]);
-    if (++refreshed % 12 === 0 || status.missing.join() !== past.missing.join()) past = await get("/v1/stats", {minutes}, signal);
-    if (!isUsed($("main"))) draw();
-  };
-  const timer = setInterval(() => { if (!document.hidden) refresh().catch(() => {}); }, refreshEvery); // the pulse tells if nothing answers
-  signal.addEventListener("abort", () => clearInterval(timer));
   watch(({lost, latest}) => {
     if (latest && !lost) history.add(latest);
     lines.draw(latest);
-    if (latest && !lost && latest.problems !== status.problems.length && Date.now() - begun > 1000) refresh().catch(() => {}); // not in 5 s: a problem is new, or over
+    const {status} = live.data;
+    if (latest && !lost && latest.problems !== status.problems.length) live.update(); // not in 5 s: a problem is new, or over
     if (lost || verdict.dataset.lost === "yes") refill(verdict, sayHowItIs(status));
     verdict.dataset.lost = lost ? "yes" : "no";
   }, signal);
@@ -108,7 +108,7 @@ function nodeTable(changed) {
   const row = (n, alone, problems) => {
     const part = n.queued_max_bytes ? n.queued_bytes / n.queued_max_bytes : 0, high = problems.some(p => p.code === "memory_near_limit" && p.node === n.name);
     const [mark, words] = states[n.state] ?? ["bad", n.state];
-    return h("tr", {class: "row"},
+    return h("tr", {"data-id": n.name, class: "row"},
       h("td", {class: "nowrap"}, h("span", {class: `state ${mark || (high ? "warn" : "")}`}, h("strong", {}, n.name), h("span", {class: `muted${mark || high ? "" : " w2"}`}, high && !mark ? "low on memory" : words))),
       h("td", {class: "num"}, count(n.connections)), h("td", {class: "num w2"}, rate(n.deliveries)), h("td", {class: "num w2"}, n.p99_ms === null ? "–" : `${millis(n.p99_ms)} ms`),
       h("td", {class: `num${high ? " warn" : ""}`}, meter(part, high), `${Math.round(part * 100)} %`),
@@ -145,8 +145,8 @@ async function takeBack(n, changed) {
   changed();
 }
 
-const listSlow = connections => connections.length ? h("table", {}, h("tbody", {}, connections.map(c => h("tr", {class: "row"},
-  h("td", {class: "cut"}, c.keys.length ? h("a", {class: "mono", href: link("key", c.keys[0])}, c.keys[0]) : "–"), h("td", {class: "muted nowrap w2"}, c.address), h("td", {class: "muted"}, c.node),
+const listSlow = connections => connections.length ? h("table", {}, h("tbody", {}, connections.map(c => h("tr", {"data-id": c.id, class: "row"},
+  h("td", {class: "cut"}, c.keys.length ? keyLink(c.keys[0]) : "–"), h("td", {class: "muted nowrap w2"}, c.address), h("td", {class: "muted"}, c.node),
   h("td", {class: "num"}, `${bytes(c.queued_bytes)} queued`))))) : empty("No slow clients", "No connection has queued messages.");
 
 function listEnds(closed) {

@@ -1,7 +1,8 @@
 // Lists that the node sends in pages. Each has a footer whose button adds the next page.
 
-import {empty, h, refill} from "./dom.js";
-import {count, many, without} from "./words.js";
+import {empty, h, reveal, table} from "./dom.js";
+import {asOf} from "./follow.js";
+import {count, many, now, without} from "./words.js";
 
 const maxLimit = 1000; // the largest page that the console asks for
 
@@ -25,16 +26,20 @@ const maxLimit = 1000; // the largest page that the console asks for
 export const upToLimit = (items, hasMore, limit, missing) =>
   ({items, missing, isWhole: true, next: hasMore && limit < maxLimit && maxLimit, isCut: hasMore && limit >= maxLimit});
 
-/** A list that grows page by page, and shows each item once. */
+/** A list that grows page by page, and shows each item once. It holds no elements: its screen draws it. */
 export class PagedList {
-  foot = h("div", {class: "pager"});
   #shown; // all pages so far, as one Page whose items are a Map
+  #error; // why the first page could not be read
+  #isHeld = false; // the list no longer follows changes, because the user reads it
+  #isOpen = false; // the user has asked for more than atFirst rows
   #request = null; // identifies the request in progress
   #typing;
+  #source; // the data from which take has last got a page
+  readAt; // when the first page was read
 
   /**
    * @param {object} options
-   * @param {HTMLElement} options.rows the parent of the rows
+   * @param {() => void} options.redraw draws the screen again
    * @param {(item: any) => any} options.row
    * @param {(next?: any) => Promise<Page>} options.fetchPage
    * @param {[string, string]} options.nouns what one item is called, and what several are
@@ -47,11 +52,16 @@ export class PagedList {
     Object.assign(this, {idOf: (_, index) => index, atFirst: Infinity, atLeast: 1}, options);
   }
 
-  /** Shows a first page that the caller has fetched, and returns the footer. */
-  begin(page) {
-    this.#shown = this.#join(null, page);
-    this.draw();
-    return this.foot;
+  /** Takes the first page from the screen's data "source", if that is new and pushes out no rows that the user reads. */
+  take(page, source) {
+    if (source === this.#source) return;
+    this.#source = source;
+    const fresh = this.#join(null, page), focused = document.activeElement?.closest("[data-id]")?.dataset.id;
+    const pushesOutFocus = fresh.next && this.#shown?.items.has(focused) && !fresh.items.has(focused);
+    if (pushesOutFocus) this.#isHeld = true;
+    if (this.#isHeld || this.#request) return;
+    this.#shown = fresh;
+    this.readAt = now();
   }
 
   /** Fetches and shows the first page. */
@@ -62,31 +72,46 @@ export class PagedList {
     clearTimeout(this.#typing);
     this.#request = {}; // The pages of the old filter are of no use any more.
     this.#typing = setTimeout(() => this.load().catch(error => {
-      refill(this.rows, this.#wideRow(empty("Not known", error.message)));
-      this.foot.hidden = true;
+      this.#error = error;
+      this.redraw();
     }), 250);
   }
 
-  draw() {
-    const {items, next, missing, isCut} = this.#shown, [one, several] = this.nouns;
-    const visible = [...items.values()].slice(0, this.#hidesRows() ? this.atFirst : Infinity);
-    const hasMore = next || visible.length < items.size;
-    refill(this.rows, visible.length || !this.none ? visible.map(item => this.row(item)) : this.#wideRow(this.none()));
-    refill(this.foot, h("span", {}, isCut && !hasMore ? `Only ${count(visible.length)} ${several} can be listed` : `${many(visible.length, one, several)}${hasMore ? " so far" : ""}`),
-      missing.length ? h("span", {class: "warn"}, `· ${without(missing)}`) : null,
-      hasMore ? h("span", {class: "end"}, h("button", {type: "button", onclick: () => this.#more()}, `More ${several}`)) : null);
-    this.foot.hidden = !hasMore && !missing.length && items.size < 10;
+  rows() {
+    return this.#visible().flatMap(([id, item]) => {
+      const rows = [this.row(item)].flat().filter(Boolean);
+      for (const row of rows) row.dataset.id ??= id;
+      return rows;
+    });
   }
 
-  #hidesRows() { return this.#shown.items.size >= this.atFirst * 1.5; }
+  /** Returns the list as a table, whose columns are those of the function table. */
+  table(columns) {
+    const notice = this.#error ? empty("Not known", this.#error.message) : !this.#shown.items.size && this.none?.();
+    return table(columns, notice ? h("tr", {}, h("td", {colspan: columns.length}, notice)) : this.rows())[0];
+  }
 
-  #wideRow(content) { return h("tr", {}, h("td", {colspan: this.rows.parentNode.tHead.rows[0].cells.length}, content)); }
+  /** Returns the footer. It has the time of a list that no longer follows changes, unless the screen says that itself. */
+  foot({saysTime = true} = {}) {
+    const {items, next, missing, isCut} = this.#shown, [one, several] = this.nouns, visible = this.#visible().length;
+    const hasMore = next || visible < items.size;
+    const hasTime = saysTime && this.#isHeld, isNeeded = hasMore || missing.length || items.size >= 10 || hasTime;
+    return h("div", {class: "pager", hidden: Boolean(this.#error) || !isNeeded},
+      h("span", {}, isCut && !hasMore ? `Only ${count(visible)} ${several} can be listed` : `${many(visible, one, several)}${hasMore ? " so far" : ""}`),
+      missing.length ? h("span", {class: "warn"}, `· ${without(missing)}`) : null,
+      hasTime ? asOf(this.readAt, () => this.load()) : null,
+      hasMore ? h("span", {class: "end"}, h("button", {type: "button", onclick: e => reveal(e.currentTarget, () => this.#more())}, `More ${several}`)) : null);
+  }
+
+  #visible() { return [...this.#shown.items].slice(0, this.#hidesRows() ? this.atFirst : Infinity); }
+
+  #hidesRows() { return !this.#isOpen && this.#shown.items.size >= this.atFirst * 1.5; }
 
   async #more() {
     if (this.#request) return;
     const hadHiddenRows = this.#hidesRows();
-    this.atFirst = Infinity;
-    if (hadHiddenRows) this.draw();
+    this.#isOpen = true;
+    if (hadHiddenRows) this.redraw();
     else await this.#extend(this.#shown);
   }
 
@@ -113,6 +138,26 @@ export class PagedList {
       if (request === this.#request) this.#request = null;
     }
     this.#shown = all;
-    this.draw();
+    this.#error = null;
+    this.#isHeld = Boolean(earlier);
+    if (!earlier) this.readAt = now();
+    this.redraw();
   }
+}
+
+/**
+ * Returns a function for a screen that follows changes. It returns the PagedList with the given
+ * name, which keeps its state from one drawing to the next.
+ * @param {{data: object}} live the result of follow
+ * @param {() => void} redraw
+ * @returns {(name: string, page: Page, options: object) => PagedList} page is the newest first page
+ */
+export function keptLists(live, redraw) {
+  const lists = new Map();
+  return (name, page, options) => {
+    if (!lists.has(name)) lists.set(name, new PagedList({redraw}));
+    const list = Object.assign(lists.get(name), options);
+    list.take(page, live.data);
+    return list;
+  };
 }

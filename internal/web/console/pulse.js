@@ -89,7 +89,8 @@ export function start() {
   document.addEventListener("visibilitychange", hear); // nobody asked while the page was hidden
   beat();
   setInterval(() => {
-    if (document.hidden || ++silentChecks <= silence) return;
+    const isAsking = !document.hidden && document.body.dataset.signedin === "yes";
+    if (!isAsking || ++silentChecks <= silence) return;
     pulse.lost = true;
     tell();
   }, 1000);

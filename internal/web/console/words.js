@@ -34,7 +34,9 @@ export const now = () => Date.now() + (ahead === -Infinity ? 0 : ahead);
 export const time = text => text && !text.startsWith("0001") ? Date.parse(text) : null;
 
 export const clock = (ms, withMillis) => new Date(ms).toISOString().slice(11, withMillis ? 23 : 19);
-const day = ms => new Date(ms).toLocaleDateString("en-GB", {day: "numeric", month: "short", timeZone: "UTC"});
+const year = ms => new Date(ms).getUTCFullYear();
+const dayOfYear = new Intl.DateTimeFormat("en-GB", {day: "numeric", month: "short", timeZone: "UTC"});
+const day = ms => year(ms) === year(now()) ? dayOfYear.format(ms) : `${dayOfYear.format(ms)} ${year(ms)}`;
 export const when = (ms, withMillis) => day(ms) === day(now()) ? clock(ms, withMillis) : `${day(ms)}, ${clock(ms).slice(0, 5)}`;
 export const since = ms => day(ms) === day(now()) ? `since ${clock(ms).slice(0, 5)}` : `since ${day(ms)}`;
 
@@ -56,8 +58,11 @@ export function compareIDs(a, b) {
   return aTime - bTime || aNumber - bNumber;
 }
 
+// oddBlanks matches the blanks of a name that one would not see: all but a single space between two words.
+export const oddBlanks = /(^ | $| (?= )|(?<= ) |[^\S ]|[\u200b\u2060])/;
+
 // apart returns a text of users for the middle of a sentence, so that one from right to left does not turn the rest around.
-export const apart = text => `\u2068${text}\u2069`;
+export const apart = text => oddBlanks.test(text) ? `“\u2068${text}\u2069”` : `\u2068${text}\u2069`;
 
 // why says in words why a connection has ended, or was refused. docs/reference/protocol.md explains the reasons.
 export const why = reason => reasons[reason] ?? reason.replaceAll("_", " ");
