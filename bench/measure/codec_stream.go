@@ -40,6 +40,7 @@ func (d *httpStreamSubscriber) next(buf []byte) (it item, n int, err error) {
 		}
 		return item{}, 0, err
 	}
+	// A chunk of an event stream has whole lines, so its framing is skipped like any other line.
 	n = bytes.IndexByte(buf, '\n') + 1
 	line := bytes.TrimPrefix(buf[:n], []byte("data: "))
 	if len(line) == 0 || line[0] != '{' || bytes.HasPrefix(line, []byte(`{"position":`)) {

@@ -105,6 +105,15 @@ func (l *loop) closeGracefully(c *conn, why Reason) {
 
 // linger shuts down the writing side of c and waits briefly for the peer to close.
 func (l *loop) linger(c *conn) {
+	if state, ok := (Session{l, c}).State().(Truncating); ok && state.IsTruncated() {
+		l.lingerAfterPause(c)
+		return
+	}
+	l.shutDown(c)
+}
+
+// shutDown is like linger, but never pauses.
+func (l *loop) shutDown(c *conn) {
 	// If the TLS close alert had to be queued, linger is called again once the alert has been
 	// written.
 	l.sender.SendCloseAlert(l, c)

@@ -72,7 +72,12 @@ func (eventFormat) appendEndNotice(dst []byte, key, reason string, retry time.Du
 	return append(appendEnd(append(dst, "event: end\ndata: "...), key, reason, retry), "\n\n"...)
 }
 
-func (eventFormat) ping() []byte { return []byte(":\n\n") }
+func (eventFormat) appendNamedNotice(dst []byte, name string, notice []byte) []byte {
+	dst = append(append(append(dst, "event: "...), name...), "\ndata: "...)
+	return append(append(dst, notice...), "\n\n"...)
+}
+
+func (eventFormat) appendFiller(dst []byte) []byte { return append(dst, ":\n\n"...) }
 
 // multiKeyEventFormat is like eventFormat, but for several keys. Messages of different keys do not
 // arrive in ID order, so the ID of an event lists the position in every key.

@@ -31,5 +31,9 @@ func (lineFormat) appendEndNotice(dst []byte, key, reason string, retry time.Dur
 	return append(appendEnd(dst, key, reason, retry), '\n')
 }
 
-// ping returns an empty line, which parsers skip.
-func (lineFormat) ping() []byte { return []byte("\n") }
+func (lineFormat) appendNamedNotice(dst []byte, _ string, notice []byte) []byte {
+	return append(append(dst, notice...), '\n')
+}
+
+// appendFiller appends an empty line, which parsers skip.
+func (lineFormat) appendFiller(dst []byte) []byte { return append(dst, '\n') }

@@ -67,7 +67,7 @@ data: {"end":"draining","retry_after":1.5}
 		got = p.appendGapNotice(got, "k", m.ID, nil)
 		got = p.appendEndNotice(got, "k", "kicked", 0)
 		got = p.appendEndNotice(got, "", "draining", 1500*time.Millisecond)
-		got = append(got, p.ping()...)
+		got = p.appendFiller(got)
 		if string(got) != tt.want {
 			t.Errorf("%s:\n%s\nwant:\n%s", tt.name, got, tt.want)
 		}
@@ -118,7 +118,7 @@ func TestRejectedBrowserGetsRetryTime(t *testing.T) {
 	t.Parallel()
 	busy := &gateway.Refusal{Status: http.StatusServiceUnavailable, Code: "busy", Text: "later", RetryAfter: 1500 * time.Millisecond}
 	w := httptest.NewRecorder()
-	sendEnd(w, []gateway.Join{{After: 17979642194297236}}, busy)
+	sendEnd(w, []gateway.Join{{After: 17979642194297236}}, busy, false)
 	if w.Code != http.StatusOK || !bytes.HasPrefix(w.Body.Bytes(), []byte("id: 1797964219429-7236\nretry: 1500\n")) || !strings.Contains(w.Header().Get("Content-Type"), "event-stream") {
 		t.Errorf("a browser got %d %s, want a stream with a retry time", w.Code, w.Body)
 	}
