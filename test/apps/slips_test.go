@@ -99,6 +99,7 @@ func timeParameters() []timeParameter {
 		{kind: takesDuration, request: "PUT /v1/stream/NEW", header: "Stream-Writer-Timeout: VALUE"},
 		{kind: takesDuration, request: "redis XADD NEW EXPIRE VALUE * msg 1"},
 
+		{kind: takesCursor, request: "GET /v1/audit?after=VALUE"},
 		{kind: takesCursor, request: "GET /v1/connections?after=VALUE"},
 		{kind: takesCursor, request: "GET /v1/keys/k/receipts?after=VALUE"},
 		{kind: takesCursor, request: "GET /v1/keys/k/webpush?after=VALUE"},

@@ -34,9 +34,10 @@ func (e *Entry) formatID() string { return strconv.FormatInt(e.Time.UnixMicro(),
 
 // parseID returns an entry with the time and node in id. ok is false if id is malformed.
 func parseID(id string) (e Entry, ok bool) {
-	micros, node, _ := strings.Cut(id, "-")
+	const microsDigits = 15 // A date or a Unix time in seconds is no ID.
+	micros, node, hasNode := strings.Cut(id, "-")
 	n, err := strconv.ParseInt(micros, 10, 64)
-	return Entry{Time: time.UnixMicro(n), Node: node}, err == nil
+	return Entry{Time: time.UnixMicro(n), Node: node}, err == nil && hasNode && len(micros) >= microsDigits
 }
 
 // Compare returns a negative number if e comes before f in a listing, which has the newest entry
