@@ -28,6 +28,9 @@ export function toCursor(after: string | null | undefined): Cursor | undefined {
     const text = JSON.stringify(after);
     throw new TypeError(`after must be a message ID such as "1797964219429-7236", not ${text}`);
   }
+  if (/^[1-9]\d{9}$/.test(after)) {
+    throw new TypeError(`after is ${after}, which looks like seconds; give milliseconds or an ID`);
+  }
   return { offset: toOffset(String(after)) };
 }
 

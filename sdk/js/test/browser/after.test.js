@@ -164,4 +164,5 @@ test("an ID that is missing from the page is refused", (t) => {
   const page = openPage(t);
   for (const after of ["", "undefined", "None", "{{ after }}", "1-2-3"])
     assert.throws(() => listen(page, "room:1", after), /after must be a message ID/);
+  assert.throws(() => listen(page, "room:1", "1797964219"), /looks like seconds/);
 });
