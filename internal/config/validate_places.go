@@ -30,7 +30,7 @@ func (c *Config) checkPlaces(add func(name, text string)) {
 
 // hasPEMForFile reports whether s needs the name of a file, but has a certificate or a private key.
 func (s setting) hasPEMForFile(c *Config) bool {
-	return s.Tag.Get("placeholder") == "FILE" && s.name != "jwt.public_key" && strings.Contains(s.value(c).String(), "-----BEGIN")
+	return s.Tag.Get("placeholder") == "FILE" && !s.holdsPublicKey() && strings.Contains(s.value(c).String(), "-----BEGIN")
 }
 
 func hasInvalidPort(address string) bool {

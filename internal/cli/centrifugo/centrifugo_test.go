@@ -149,9 +149,9 @@ func TestEd25519KeysAreTranslated(t *testing.T) {
 	}
 	key := string(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}))
 	const client = "CENTRIFUGO_CLIENT_"
-	result := importText(t, "", client+"TOKEN_ED25519_PUBLIC_KEY="+key)
-	if got := settingsOf(result); !strings.Contains(got, "\njwt.public_key") {
-		t.Errorf("want the public key, got the failures %v and\n%s", result.Failures, got)
+	result := importText(t, "", client+"TOKEN_ED25519_PUBLIC_KEY="+key, client+"SUBSCRIPTION_TOKEN_ENABLED=true", client+"SUBSCRIPTION_TOKEN_ED25519_PUBLIC_KEY="+key)
+	if got := settingsOf(result); !strings.Contains(got, "\njwt.public_key") || !strings.Contains(got, "subscription_jwt.public_key") {
+		t.Errorf("want both public keys, got the failures %v and\n%s", result.Failures, got)
 	}
 	if _, err := config.Load(result.Flags(), nil); err != nil {
 		t.Errorf("a node refuses the result: %v", err)
