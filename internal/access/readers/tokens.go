@@ -7,10 +7,7 @@ import (
 	"gopush/internal/store"
 )
 
-// ErrNeededTokens is the error of CheckWasOpen. It matches store.ErrIncompatible, because neither
-// waiting nor a restart helps.
-var ErrNeededTokens error = errNeededTokens{}
-
+// errNeededTokens matches store.ErrIncompatible, because neither waiting nor a restart helps.
 type errNeededTokens struct{}
 
 func (errNeededTokens) Error() string {
@@ -24,10 +21,18 @@ func (errNeededTokens) Is(target error) bool { return target == store.ErrIncompa
 // that needs none only by default, and has probably been started without its configuration.
 func CheckWasOpen(ctx context.Context, items store.Items) error {
 	last, _, err := newSavedSettings(items).load(ctx)
-	if err == nil && last.NeedsToken {
-		return ErrNeededTokens
+	if err != nil {
+		return err
 	}
-	return err
+	return last.CheckOpen()
+}
+
+// CheckOpen returns the error of CheckWasOpen for a store whose last node had the settings s.
+func (s Settings) CheckOpen() error {
+	if s.NeedsToken {
+		return errNeededTokens{}
+	}
+	return nil
 }
 
 // Peek returns the settings of the last node of a store that this process has not opened, or the
