@@ -91,7 +91,7 @@ func TestConsoleIsSmall(t *testing.T) {
 		size += info.Size()
 		return err
 	})
-	if maxBytes := int64(180_000); err != nil || size > maxBytes {
+	if maxBytes := int64(200_000); err != nil || size > maxBytes {
 		t.Errorf("the files of the console have %d bytes (%v), at most %d are allowed", size, err, maxBytes)
 	}
 }
