@@ -1,9 +1,9 @@
-import type { Connection } from "./connection.js";
 import { GopushError } from "./error.js";
 import type { KeyListener, Notice } from "./key.js";
 import { backoff, callSafely, interrupted, type State } from "./live.js";
 import type { Change, Counts, Outcome } from "./marks.js";
 import { fromWire, toOffset, type Message, type WirePublication } from "./message.js";
+import type { Receipts } from "./receipts.js";
 
 /** The number of messages that one request for the history asks for, unless they are too large. */
 const pageSize = 100;
@@ -11,6 +11,15 @@ const pageSize = 100;
 /** The offset after which a listener needs messages. It outlasts the listener's connection. */
 export interface Cursor {
   offset: number;
+}
+
+/** The part of a connection that its resumers use. */
+interface ResumerConnection {
+  readonly receipts: ReadonlyMap<string, Receipts>;
+  list<T>(subject: string, command: object, isBrief: boolean): Promise<T>;
+  offsetOf(key: string): number;
+  rewind(key: string): void;
+  storesNothing(key: string): boolean;
 }
 
 interface History {
@@ -45,7 +54,7 @@ export function toCursor(after: string | null | undefined): Cursor | undefined {
  * Without a cursor, the Resumer begins at the position of the device; see Receipts.
  */
 export class Resumer implements KeyListener {
-  readonly #connection: Connection;
+  readonly #connection: ResumerConnection;
   readonly #key: string;
   readonly #cursor: Cursor;
   readonly #listener: KeyListener;
@@ -63,7 +72,7 @@ export class Resumer implements KeyListener {
   #generation = 0;
   #timer?: ReturnType<typeof setTimeout>;
 
-  constructor(connection: Connection, key: string, listener: KeyListener, cursor?: Cursor) {
+  constructor(connection: ResumerConnection, key: string, listener: KeyListener, cursor?: Cursor) {
     this.#connection = connection;
     this.#key = key;
     this.#cursor = cursor ?? { offset: 0 };
