@@ -88,7 +88,7 @@ func TestSubFormatsMessages(t *testing.T) {
 		"text of several lines":  {subCmd{Keys: one}, text("a\nb"), `"a\nb"`},
 		"text for the terminal":  {subCmd{Keys: one}, text("\x1b[2J"), `"\x1b[2J"`},
 		"bytes":                  {subCmd{Keys: one}, text("a\x96\xff"), `"a\x96\xff"`},
-		"JSON of bytes":          {subCmd{Keys: one, JSON: true}, text("a\xff"), `{"id":"1-4","key":"k","payload":"a\ufffd","base64":"Yf8="}`},
+		"JSON of bytes":          {subCmd{Keys: one, JSON: true}, text("a\xff"), `{"id":"1-4","key":"k","payload":"a` + "\ufffd" + `","base64":"Yf8="}`},
 		"several keys":           {subCmd{Keys: two}, text("a"), "k\ta"},
 		"JSON of a value":        {subCmd{Keys: one, JSON: true}, value(`{"a":"<b>"}`), `{"id":"1-4","key":"k","payload":{"a":"<b>"}}`},
 		"JSON of a text":         {subCmd{Keys: two, JSON: true}, text("<a>\n"), `{"id":"1-4","key":"k","payload":"<a>\n"}`},
