@@ -357,10 +357,11 @@ type subscriberSet struct {
 // members holds the connections of a subscriber set that has more than one, or has views.
 type members struct {
 	slab.Set
-	// pausedUntil is the earliest start of the subscriber set's next fan-out pass. It is stored
-	// here because sets with a single subscriber do not need it.
-	pausedUntil time.Time
-	views       *setViews // nil unless some subscribers have a filter or deltas
+	// The subscriber set's next fan-out pass starts after both of these times. They are stored here
+	// because sets with a single subscriber do not need them.
+	pausedUntil, intervalEnd time.Time
+
+	views *setViews // nil unless some subscribers have a filter or deltas
 }
 
 func (set *subscriberSet) isEmpty() bool { return set.only == 0 && set.many == nil }

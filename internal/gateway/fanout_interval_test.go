@@ -1,0 +1,168 @@
+package gateway
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+const testInterval = 100 * time.Millisecond
+
+// intervalLoop is a fakeLoop whose keys have a send_interval and two subscribers each.
+type intervalLoop struct {
+	*fakeLoop
+	t      *testing.T
+	writes int // to the first subscriber of the first key
+}
+
+// withInterval runs the test in simulated time. Each key has just had its first message.
+func withInterval(t *testing.T, keys []string, test func(f *intervalLoop)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := &intervalLoop{fakeLoop: newFakeLoop(t.Fatalf, keys...), t: t}
+		limits := testLimits()
+		limits.Namespaces = namespace.New(namespace.Defaults{}, namespace.Namespace{SendInterval: new(testInterval)})
+		f.loop.g.SetLimits(limits)
+		f.engine.onWrite = func(fd int32, b []byte) {
+			if fd == 1 {
+				f.writes++
+			}
+			f.checkOutput(fd, b)
+		}
+
+		for _, key := range keys {
+			f.join(key, -1)
+			f.join(key, -1)
+			f.keys.post(key, false)
+		}
+		f.expectWritesAfter(0, 1)
+		test(f)
+		f.check()
+	})
+}
+
+// expectWritesAfter runs a turn, waits, runs another, and checks the number of all writes so far.
+func (f *intervalLoop) expectWritesAfter(wait time.Duration, want int) {
+	f.t.Helper()
+	f.turn()
+	time.Sleep(wait)
+	synctest.Wait()
+	f.turn()
+	if f.writes != want {
+		f.t.Fatalf("after a further %v, there were %d writes, want %d", wait, f.writes, want)
+	}
+}
+
+// postBytes posts an unstored message of the given size.
+func (f *intervalLoop) postBytes(key string, size int) {
+	k := f.keys.keys[key]
+	k.last += message.IDStep
+	k.needed[k.last] = false
+	f.loop.Post(k.channel, k.ref, &message.Message{ID: k.last, Payload: []byte(strings.Repeat("1", size))})
+}
+
+func TestMessagesOfOneIntervalShareOneWrite(t *testing.T) {
+	withInterval(t, []string{"a"}, func(f *intervalLoop) {
+		for writes := 1; writes < 4; writes++ {
+			f.keys.post("a", true)
+			f.expectWritesAfter(testInterval/2, writes)
+			f.keys.post("a", false)
+			f.expectWritesAfter(testInterval/2-1, writes)
+			f.expectWritesAfter(1, writes+1)
+		}
+	})
+}
+
+func TestMessageAfterQuietTimeDoesNotWait(t *testing.T) {
+	withInterval(t, []string{"a"}, func(f *intervalLoop) {
+		f.expectWritesAfter(testInterval, 1)
+		f.keys.post("a", true)
+		f.expectWritesAfter(0, 2)
+	})
+}
+
+func TestFullPassDoesNotWait(t *testing.T) {
+	withInterval(t, []string{"a"}, func(f *intervalLoop) {
+		f.keys.post("a", false)
+		f.expectWritesAfter(testInterval/4, 1)
+		for range 2*maxPassMessages - 1 {
+			f.keys.post("a", false)
+		}
+		f.expectWritesAfter(0, 3)
+
+		f.postBytes("a", maxPassBytes-1)
+		f.expectWritesAfter(testInterval/4, 3)
+		f.postBytes("a", 1)
+		f.expectWritesAfter(0, 4)
+
+		// The timers of the waits that have ended early must not shorten the next one.
+		f.keys.post("a", false)
+		f.expectWritesAfter(testInterval-1, 4)
+		f.expectWritesAfter(1, 5)
+	})
+}
+
+func TestWaitingMessagesDoNotFillInputQueue(t *testing.T) {
+	var keys []string
+	for i := range maxQueuedBytes/maxPassBytes + 2 {
+		keys = append(keys, fmt.Sprint(i))
+	}
+	withInterval(t, keys, func(f *intervalLoop) {
+		for _, key := range keys {
+			f.postBytes(key, maxPassBytes-1)
+			f.turn()
+			if f.loop.IsFull() {
+				f.t.Fatalf("the publishers must wait after a message to the key %s", key)
+			}
+		}
+		f.expectWritesAfter(testInterval, 2)
+	})
+}
+
+func TestShutdownEndsIntervals(t *testing.T) {
+	withInterval(t, []string{"a"}, func(f *intervalLoop) {
+		f.keys.post("a", false)
+		f.expectWritesAfter(0, 1)
+		f.loop.drain.DisconnectAll(f.loop, make(chan struct{}, 1))
+		f.expectWritesAfter(0, 2)
+	})
+}
+
+func TestSetIsFreedIfAllLeaveDuringInterval(t *testing.T) {
+	withInterval(t, []string{"a"}, func(f *intervalLoop) {
+		f.keys.post("a", false)
+		f.expectWritesAfter(0, 1)
+		for _, c := range f.openConns() {
+			f.loop.closeNow(c, PeerClosed)
+		}
+
+		f.expectWritesAfter(testInterval, 1)
+		if sets, bytes := f.loop.subs.sets.InUse()-1, f.loop.queue.bytes.Load(); sets != 0 || bytes != 0 {
+			f.t.Errorf("%d sets and %d queued bytes are left", sets, bytes)
+		}
+	})
+}
+
+func TestFollowerRunsAfterAllEarlierMessages(t *testing.T) {
+	withInterval(t, []string{"a"}, func(f *intervalLoop) {
+		for range maxPassMessages + 1 {
+			f.keys.post("a", false)
+		}
+		f.loop.drainQueue()
+		key, seen := f.keys.keys["a"], int64(0)
+		f.loop.fanout.AfterPosted(f.loop, key.channel, key.ref, func(*loop) { seen = f.readers[2].seen })
+
+		for range 5 {
+			f.loop.fanout.Run(f.loop, 1)
+			f.loop.drainQueue()
+		}
+		if seen != key.last {
+			f.t.Errorf("the follower ran when the last subscriber had the message %d, want %d", seen, key.last)
+		}
+	})
+}
