@@ -16,8 +16,16 @@ import (
 // for theirs. So each has a timer, and costs nothing in the loop's turns.
 
 // intervalOf returns the least time from the start of the set's finished pass to the start of its
-// next one.
-func (fo *fanout) intervalOf(l *loop, set *subscriberSet) time.Duration {
+// next one. The argument "elapsed" is the duration of the finished pass.
+func (fo *fanout) intervalOf(l *loop, set *subscriberSet, elapsed time.Duration) time.Duration {
+	if interval := fo.sendIntervalOf(l, set); interval > 0 {
+		return interval
+	}
+	return elapsed + set.pauseAfterJoined(elapsed)
+}
+
+// sendIntervalOf returns the setting send_interval for the key or pattern of the set.
+func (fo *fanout) sendIntervalOf(l *loop, set *subscriberSet) time.Duration {
 	return l.g.limits.Load().Namespaces.For(set.channel.Key()).SendInterval
 }
 

@@ -61,7 +61,7 @@ func (vs *views) SendPatches(l *loop, c *conn, s *subscription, pass *fanoutPass
 		first++
 	}
 	if first < len(pass.current) {
-		l.sender.SendFrames(l, c, f.bytes[f.starts[first]:], len(pass.current)-first, f)
+		l.fanout.SendFrom(l, c, l.subs.Set(s.ref), pass, f, first)
 	}
 }
 

@@ -15,7 +15,7 @@ type viewCursor struct {
 }
 
 // derivation says how the frames of a view's messages are made from those of another pass, so that
-// no view encodes or compresses a whole message again.
+// no view encodes or compresses a whole message again, except in joined frames.
 type derivation struct {
 	source  *fanoutPass
 	indexes []int // with a filter, the index of each message in source.current
@@ -89,6 +89,9 @@ func (vs *views) selectFor(l *loop, v *view, pass *fanoutPass) *fanoutPass {
 		pass = &fanoutPass{current: pass.current, derived: &derivation{source: pass, hasDeltas: true, base: v.last}}
 		v.last, v.isLive = pass.current[len(pass.current)-1], true
 		vs.charge(l, v)
+	}
+	if pass.derived != nil {
+		pass.joins = l.fanout.paysToJoin(l, l.subs.Set(v.ref), pass, v.members.Len())
 	}
 	return pass
 }

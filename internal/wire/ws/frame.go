@@ -9,6 +9,19 @@ func AppendFrame(dst []byte, op Op, compressed bool, payload []byte) []byte {
 	return append(dst, payload...)
 }
 
+// PayloadOf returns the arguments "payload" and "compressed" of the call of AppendFrame that has
+// made the frame.
+func PayloadOf(frame []byte) (payload []byte, compressed bool) {
+	header := 2
+	switch frame[1] {
+	case length16:
+		header += 2
+	case length64:
+		header += 8
+	}
+	return frame[header:], frame[0]&rsv1Bit != 0
+}
+
 // AppendMasked appends payload as one masked frame, as clients send them. The caller must choose a
 // new random mask for each frame. compressed says that payload is the output of a Deflater.
 func AppendMasked(dst []byte, op Op, compressed bool, mask [4]byte, payload []byte) []byte {
