@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	_ "embed"
 	"errors"
 	"flag"
 	"fmt"
@@ -15,7 +16,12 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"gopush/examples/lib/node"
 )
+
+//go:embed gopush.toml
+var nodeSettings []byte
 
 func main() {
 	if err := run(); err != nil {
@@ -38,26 +44,20 @@ func run() error {
 		return fmt.Errorf("%w; set the environment variable PORT to a free port", err)
 	}
 
-	dir, err := os.MkdirTemp("", "gopush-board-")
+	n, err := node.Start(nodeSettings)
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer n.Close()
 
-	node, err := startNode(dir)
-	if err != nil {
-		return err
-	}
-	defer node.stop()
-
-	handler, err := newHandler(node, *exportTime)
+	handler, err := newHandler(n, *exportTime)
 	if err != nil {
 		return err
 	}
 	server := &http.Server{Handler: handler, ReadHeaderTimeout: time.Minute}
 	context.AfterFunc(ctx, func() { server.Close() })
 
-	fmt.Printf("The console of the node is at http://%s/\n", node.admin)
+	fmt.Printf("The console of the node is at http://%s/\n", n.Admin)
 	fmt.Printf("The board is at http://%s/\n", listener.Addr())
 	if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 		return err

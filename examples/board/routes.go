@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"gopush/client"
+	"gopush/examples/lib/node"
 	element "gopush/sdk/js/src/live"
 )
 
@@ -23,14 +23,14 @@ var files embed.FS
 type app struct {
 	db    database
 	live  *live
-	node  *node
+	node  *node.Node
 	pages *template.Template
 
 	exportTime time.Duration
 }
 
-func newHandler(n *node, exportTime time.Duration) (http.Handler, error) {
-	live, err := newLive(client.PublisherConfig{Addr: "http://" + n.admin, APIKey: n.apiKey, JWTSecret: n.jwtSecret})
+func newHandler(n *node.Node, exportTime time.Duration) (http.Handler, error) {
+	live, err := newLive(n.PublisherConfig())
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func newHandler(n *node, exportTime time.Duration) (http.Handler, error) {
 	a := &app{live: live, node: n, pages: pages, exportTime: exportTime}
 
 	// In production, Caddy or nginx forwards this path to the node.
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.public})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.Public})
 	proxy.ErrorLog = log.New(io.Discard, "", 0) // Pages keep reconnecting while the node is down.
 
 	mux := http.NewServeMux()
@@ -91,7 +91,7 @@ func (a *app) servePage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a.render(w, "board", map[string]any{
-		"User": user, "Board": a.db.read(), "IsNodeRunning": a.node.isRunning(), "OtherURL": otherURL(r),
+		"User": user, "Board": a.db.read(), "IsNodeRunning": a.node.IsRunning(), "OtherURL": otherURL(r),
 	})
 }
 
@@ -170,13 +170,13 @@ func (a *app) serveExport(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (a *app) stopNode(w http.ResponseWriter, r *http.Request) {
-	a.node.stop()
+	a.node.Kill()
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 
 // restartNode sends no signal, because the pages catch up by themselves.
 func (a *app) restartNode(w http.ResponseWriter, r *http.Request) {
-	if err := a.node.restart(); err != nil {
+	if err := a.node.Restart(); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	_ "embed"
 	"errors"
 	"fmt"
 	"log"
@@ -15,7 +16,11 @@ import (
 	"time"
 
 	"gopush/client"
+	"gopush/examples/lib/node"
 )
+
+//go:embed gopush.toml
+var nodeSettings []byte
 
 func main() {
 	if err := run(); err != nil {
@@ -29,23 +34,17 @@ func run() error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
 
-	dir, err := os.MkdirTemp("", "gopush-courier-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-
 	screen, notifications := make(chan string, 100), make(chan string, 100)
 	expo := httptest.NewServer(pushService(notifications))
 	defer expo.Close()
 
-	node, err := startNode(dir, expo.URL)
+	n, err := node.Start(nodeSettings, fmt.Sprintf(`GOPUSH_PHONE_APP=[{"name":"courier","service":"expo","url":%q}]`, expo.URL))
 	if err != nil {
 		return err
 	}
-	defer node.kill()
+	defer n.Close()
 
-	gopush, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + node.admin, APIKey: node.apiKey, JWTSecret: node.jwtSecret})
+	gopush, err := client.NewPublisher(n.PublisherConfig())
 	if err != nil {
 		return err
 	}
@@ -53,8 +52,8 @@ func run() error {
 	server := httptest.NewServer(backend.routes())
 	defer server.Close()
 
-	s := &shift{node: node, backend: backend, screen: screen, notifications: notifications, phone: &phone{
-		nodeURL: "ws://" + node.public + "/connection/websocket", backendURL: server.URL,
+	s := &shift{node: n, backend: backend, screen: screen, notifications: notifications, phone: &phone{
+		nodeURL: "ws://" + n.Public + "/connection/websocket", backendURL: server.URL,
 		user: courier, session: backend.db.signIn(courier), device: rand.Text(), screen: screen, shown: map[string]string{},
 	}}
 	for _, scene := range []func(context.Context) error{s.goOffline, s.missOffers, s.comeBack, s.deliver, s.finish} {
@@ -69,7 +68,7 @@ const courier = "c1"
 
 // shift has a method for each scene of the story.
 type shift struct {
-	node                  *node
+	node                  *node.Node
 	backend               *backend
 	phone                 *phone
 	app                   *app
@@ -119,8 +118,8 @@ func (s *shift) missOffers(ctx context.Context) (err error) {
 	fmt.Printf("  backend   The offer is %s.\n", why.Receipts[0].State)
 
 	fmt.Println("The node is killed, and starts again. The offer's five seconds pass.")
-	s.node.kill()
-	if err := s.node.start(); err != nil {
+	s.node.Kill()
+	if err := s.node.Restart(); err != nil {
 		return err
 	}
 	return look(ctx, s.notifications, 1)
@@ -167,9 +166,9 @@ func (s *shift) deliver(ctx context.Context) error {
 	}
 
 	fmt.Println("The node is killed again. The backend retries a push, and the app reconnects by itself.")
-	s.node.kill()
+	s.node.Kill()
 	started := make(chan error)
-	go func() { started <- s.node.start() }()
+	go func() { started <- s.node.Restart() }()
 	if err := errors.Join(s.writeAsCustomer(ctx, "Please ring twice."), <-started); err != nil {
 		return err
 	}
@@ -214,7 +213,7 @@ func (s *shift) openMap(ctx context.Context, key string) error {
 		return err
 	}
 	errEnough := errors.New("one position is enough")
-	err = client.Subscribe(ctx, client.Config{Addr: s.node.public, Key: key, Token: token, After: "0"}, func(m client.Message) error {
+	err = client.Subscribe(ctx, client.Config{Addr: s.node.Public, Key: key, Token: token, After: "0"}, func(m client.Message) error {
 		fmt.Printf("  customer  The courier is at %s.\n", m.Payload)
 		return errEnough
 	})

@@ -1,10 +1,11 @@
-package main
+// Package node runs gopush as a child process, so that each example in Go needs only one command. A
+// real app needs none of this, because it runs gopush as a service.
+package node
 
 import (
 	"bufio"
 	"cmp"
 	"crypto/rand"
-	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,17 +14,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+
+	"gopush/client"
 )
 
-//go:embed gopush.toml
-var nodeSettings []byte
-
-// node runs gopush as a child process, so that the example needs only one command. A real app needs
-// none of this file, because it runs gopush as a service.
-type node struct {
-	// These fields do not change after startNode has returned.
+// Node is a gopush process with temporary data. Its methods may be called concurrently.
+type Node struct {
+	// These fields do not change after Start has returned.
+	Public, Admin     string // the addresses for clients and for the backend
 	dir               string
-	public, admin     string // the addresses for browsers and for the backend
+	variables         []string
 	apiKey, jwtSecret string
 
 	mu      sync.Mutex // guards the fields below
@@ -37,29 +37,45 @@ type logEntry struct {
 	Public, Admin []string
 }
 
-// startNode starts a node with new secrets that keeps its files in dir, by default on free ports.
-func startNode(dir string) (*node, error) {
-	if err := os.WriteFile(filepath.Join(dir, "gopush.toml"), nodeSettings, 0o600); err != nil {
+// Start starts a node with new secrets, by default on free ports, and waits until it is ready. It
+// takes the text of a gopush.toml, and further settings as NAME=VALUE. The caller must call Close.
+func Start(settings []byte, variables ...string) (_ *Node, err error) {
+	dir, err := os.MkdirTemp("", "gopush-example-")
+	if err != nil {
 		return nil, err
 	}
-	n := &node{
+	defer func() {
+		if err != nil {
+			os.RemoveAll(dir)
+		}
+	}()
+	if err := os.WriteFile(filepath.Join(dir, "gopush.toml"), settings, 0o600); err != nil {
+		return nil, err
+	}
+
+	n := &Node{
+		Public:    cmp.Or(os.Getenv("GOPUSH_PUBLIC"), "127.0.0.1:0"),
+		Admin:     cmp.Or(os.Getenv("GOPUSH_ADMIN"), "127.0.0.1:0"),
 		dir:       dir,
-		public:    cmp.Or(os.Getenv("GOPUSH_PUBLIC"), "127.0.0.1:0"),
-		admin:     cmp.Or(os.Getenv("GOPUSH_ADMIN"), "127.0.0.1:0"),
+		variables: variables,
 		apiKey:    rand.Text(),
 		jwtSecret: rand.Text() + rand.Text(),
 	}
-
 	ready, err := n.launch()
 	if err != nil {
 		return nil, err
 	}
-	n.public, n.admin = ready.Public[0], ready.Admin[0]
+	n.Public, n.Admin = ready.Public[0], ready.Admin[0]
 	return n, nil
 }
 
-// restart starts the node again, with the same addresses and data.
-func (n *node) restart() error {
+// PublisherConfig returns what a real backend gets from client.FromEnv.
+func (n *Node) PublisherConfig() client.PublisherConfig {
+	return client.PublisherConfig{Addr: "http://" + n.Admin, APIKey: n.apiKey, JWTSecret: n.jwtSecret}
+}
+
+// Restart kills the node if it is running, and starts it with the same addresses and data.
+func (n *Node) Restart() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
@@ -68,14 +84,24 @@ func (n *node) restart() error {
 	return err
 }
 
-// stop ends the node without warning, as a crash would.
-func (n *node) stop() {
+// Kill ends the node without warning, as a crash would.
+func (n *Node) Kill() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.kill()
 }
 
-func (n *node) isRunning() bool {
+// Close kills the node, and deletes its data.
+func (n *Node) Close() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	n.kill()
+	os.RemoveAll(n.dir)
+}
+
+// IsRunning reports whether the process is running.
+func (n *Node) IsRunning() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 
@@ -87,31 +113,31 @@ func (n *node) isRunning() bool {
 	}
 }
 
-func (n *node) kill() {
+func (n *Node) kill() {
 	_ = n.process.Kill() // The process may have ended already.
 	<-n.exited
 }
 
 // launch starts the process, and returns its log entry "ready".
-func (n *node) launch() (logEntry, error) {
+func (n *Node) launch() (logEntry, error) {
 	binary := cmp.Or(os.Getenv("EXAMPLE_GOPUSH"), "bin/gopush")
 	cmd := exec.Command(binary, "serve", "--config", filepath.Join(n.dir, "gopush.toml"))
-	cmd.Env = []string{
-		"GOPUSH_PUBLIC=" + n.public,
-		"GOPUSH_ADMIN=" + n.admin,
+	cmd.Env = append([]string{
+		"GOPUSH_PUBLIC=" + n.Public,
+		"GOPUSH_ADMIN=" + n.Admin,
 		"GOPUSH_OPS=127.0.0.1:0",
 		"GOPUSH_DATA=" + filepath.Join(n.dir, "data"),
 		"GOPUSH_LOG_FORMAT=json",
 		"GOPUSH_API_KEYS=example:" + n.apiKey,
 		"GOPUSH_API_KEYS_ON_LOOPBACK=false", // The console opens without the API key.
 		"GOPUSH_JWT_HMAC_SECRET=" + n.jwtSecret,
-	}
+	}, n.variables...)
 	output, err := cmd.StderrPipe()
 	if err != nil {
 		return logEntry{}, err
 	}
 	if err := cmd.Start(); err != nil {
-		return logEntry{}, fmt.Errorf(`%w; run "make board" in the root of the repository`, err)
+		return logEntry{}, fmt.Errorf("%w; start the example with make, in the root of the repository", err)
 	}
 
 	ready, exited := make(chan logEntry, 1), make(chan struct{})
