@@ -8,8 +8,8 @@ import (
 )
 
 // packedCredential is the form in which a subscription stores its message.Credential. Every
-// subscription has room for the tag. The rest takes memory only if the credential is checked again.
-// Only this file knows the layout:
+// subscription has room for the tag. The rest takes memory only if the credential is checked again,
+// or allows publishing. Only this file knows the layout:
 //
 //	                    tag                  rest
 //	a registered token  │ hash ......................................... │
@@ -18,6 +18,7 @@ import (
 // The label of a JWT for the key is the start of its hash, and the other kinds have reserved labels.
 // No token can be found whose hash ends in 16 zero bytes, so the two rows cannot be confused. The
 // tag of a registered token equals its message.Credential.Tag, by which a revocation finds it.
+// The highest bit of the expiry is publishBit.
 //
 // The user is not included, because the connection keeps it.
 type packedCredential struct {
@@ -26,6 +27,10 @@ type packedCredential struct {
 }
 
 type credentialRest [24]byte
+
+// publishBit stands for message.Credential.AllowsPublish. An expiry is never negative, so it does
+// not use this bit.
+const publishBit = 1 << 63
 
 // These labels stand for the credentials that have no hash.
 const (
@@ -59,28 +64,37 @@ func packCredential(c message.Credential, key string) (p packedCredential) {
 	}
 
 	p.tag = uint64(label)<<32 | uint64(c.Signer)
+
+	var expires uint64
 	if c.RecheckIn > 0 {
-		binary.BigEndian.PutUint64(p.rest[:], uint64(c.Expires))
+		expires = uint64(c.Expires)
 	}
+	if c.AllowsPublish {
+		expires |= publishBit
+	}
+	binary.BigEndian.PutUint64(p.rest[:], expires)
 	return p
 }
 
 // unpack returns the credential of a subscription to key. If the credential must be checked again
 // at all, the result is due for that check. Of a JWT's hash, it has only the start.
 func (p packedCredential) unpack(key string) (c message.Credential) {
-	if p.rest != (credentialRest{}) {
-		c.RecheckIn = tick
-	}
-
 	if isHash := [16]byte(p.rest[8:]) != [16]byte{}; isHash {
 		c.Kind = message.RegisteredToken
+		c.RecheckIn = tick
 		binary.BigEndian.PutUint64(c.Hash[:], p.tag)
 		copy(c.Hash[8:], p.rest[:])
 		return c
 	}
 
+	expires := binary.BigEndian.Uint64(p.rest[:])
+	c.AllowsPublish = expires&publishBit != 0
+	c.Expires = int64(expires &^ publishBit)
+	if c.Expires != 0 {
+		c.RecheckIn = tick
+	}
+
 	c.Signer = message.Signer(p.tag)
-	c.Expires = int64(binary.BigEndian.Uint64(p.rest[:]))
 	switch label := uint32(p.tag >> 32); label {
 	case noCredentialLabel:
 	case connectionLabel:

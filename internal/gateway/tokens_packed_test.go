@@ -19,6 +19,9 @@ func TestPackedCredentialKeepsWhatLaterChecksNeed(t *testing.T) {
 		{Kind: message.HookAnswer, Signer: 1},
 		{Kind: message.BareHookAnswer, Expires: 1, RecheckIn: tick},
 		{Kind: message.KeyJWT, Signer: 1, Hash: [32]byte{0xff, 0xff, 0xff, 0xff}},
+		{Kind: message.KeyJWT, AllowsPublish: true, Hash: [32]byte{0: 1}, Expires: math.MaxInt64, RecheckIn: tick},
+		{Kind: message.HookAnswer, AllowsPublish: true},
+		{Kind: message.RegisteredToken, Hash: [32]byte{0: 1, 8: 0xff, 31: 1}, RecheckIn: tick},
 		{Kind: message.RegisteredToken, Hash: [32]byte{3: listedLabel, 31: 1}, RecheckIn: tick},
 	} {
 		if got := packCredential(c, "k").unpack("k"); !reflect.DeepEqual(got, c) {

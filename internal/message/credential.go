@@ -10,7 +10,11 @@ import (
 // A Credential says what a client has proved. The client's token cannot be derived from it. The
 // zero value belongs to a client that has proved nothing.
 type Credential struct {
-	Kind   CredentialKind
+	Kind CredentialKind
+	// AllowsPublish means that a KeyJWT or an answer of the subscribe hook has "allow": ["pub"]. The
+	// access rules decide whether that has an effect.
+	AllowsPublish bool
+
 	Signer Signer // of the JWT on which the credential is based, or 0
 	// Expires is when the credential ends, in Unix seconds. It is 0 if there is no such time, and
 	// for a RegisteredToken, whose expiry only the store knows.

@@ -52,6 +52,10 @@ func (c *cell) openRoom() *room { return c.newRoom(c.namespaceFor(c.kind)).fill(
 // namespaceFor returns the namespace in which a credential of the given kind decides.
 func (c *cell) namespaceFor(kind contract.CredentialKind) string {
 	switch {
+	case c.path.NeedsAllow && kind == contract.SubscribeHook:
+		return "hook-writers:"
+	case c.path.NeedsAllow:
+		return "token-writers:"
 	case c.path.IsServerSide, kind == contract.KeyJWT, kind == contract.RegisteredToken:
 		return "token:"
 	case kind == contract.SubscribeHook:
@@ -149,6 +153,7 @@ type flaw struct {
 	user        string        // the default is a new user
 	otherKey    bool          // the credential is for another key
 	listsKey    bool          // the connection token or the connect hook lists the key, on any path
+	lacksAllow  bool          // the credential does not allow publishing; see contract.Path.NeedsAllow
 }
 
 // credential returns a credential of the given kind for a new user.
@@ -164,13 +169,17 @@ func (r *room) credential(kind contract.CredentialKind, f flaw) contract.Credent
 	if c.path.IsServerSide || f.listsKey {
 		user["channels"], answer.channels = []string{key}, []string{key}
 	}
+	forKey := jwt.MapClaims{"sub": cred.User, "channel": key}
+	if c.path.NeedsAllow && !f.lacksAllow {
+		forKey["allow"], answer.allow = []string{"pub"}, []string{"pub"}
+	}
 	if !f.expires.IsZero() {
 		answer.expireAt = f.expires.Unix()
 	}
 	switch kind {
 	case contract.KeyJWT:
 		cred.UserToken = c.sign(user, testkit.JWTSecret, time.Time{})
-		cred.KeyToken = c.sign(jwt.MapClaims{"sub": cred.User, "channel": key}, secret, f.expires)
+		cred.KeyToken = c.sign(forKey, secret, f.expires)
 	case contract.UserJWT:
 		cred.UserToken = c.sign(user, secret, f.expires)
 	case contract.RegisteredToken:

@@ -31,6 +31,7 @@ type hookAnswer struct {
 	isRefused bool
 	expireAt  int64
 	channels  []string
+	allow     []string
 }
 
 // A hold delays the answer to one request. The answer is decided before the delay.
@@ -92,6 +93,9 @@ func (h *hooks) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if answer.channels != nil {
 		result["channels"] = answer.channels
+	}
+	if answer.allow != nil {
+		result["allow"] = answer.allow
 	}
 	body := map[string]any{"result": result}
 	if answer.isRefused || request.User == "" && hook != "connect" {

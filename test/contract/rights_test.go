@@ -52,6 +52,13 @@ func tryWithoutRights(c *cell) {
 	if c.path.IgnoresKey {
 		return
 	}
+	if c.path.NeedsAllow {
+		flawed("jwt-without-allow", contract.KeyJWT, flaw{lacksAllow: true})
+		flawed("hook-without-allow", contract.SubscribeHook, flaw{lacksAllow: true})
+		try("closed-by-namespace", contract.KeyJWT, "no-publish:", func(r *room) contract.Credential {
+			return r.credential(contract.KeyJWT, flaw{})
+		})
+	}
 	try("user-without-token", contract.UserJWT, "token:", func(r *room) contract.Credential {
 		return r.credential(contract.UserJWT, flaw{otherKey: true})
 	})

@@ -204,6 +204,13 @@ events = %[3]t
 
 	b.WriteString("[[namespace]]\nprefix = \"only-presence:\"\npresence = \"users\"\n")
 
+	// These two namespaces leave the right to publish to the credentials.
+	b.WriteString("[[namespace]]\nprefix = \"token-writers:\"\nsubscribe = \"token\"\n")
+	b.WriteString("[[namespace]]\nprefix = \"hook-writers:\"\n")
+	if !s.isClosed {
+		b.WriteString("subscribe = \"backend\"\n")
+	}
+
 	// Each line has a prefix, and who has the rights subscribe, history, presence and publish.
 	for line := range strings.Lines(`token: token token token token
 		users: users users users users

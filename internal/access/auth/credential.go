@@ -57,6 +57,7 @@ func (j *JWT) AdmitSent(ctx context.Context, key string, token *Sent) (message.C
 
 	credential := j.newCredential(message.KeyJWT, s.Signer, s.Expires)
 	credential.Hash = sha256.Sum256([]byte(token.Text))
+	credential.AllowsPublish = s.Allow.Publish
 	if s.User != "" || s.Info != nil {
 		credential.Bearer = &message.Bearer{User: s.User, IssuedAt: s.IssuedAt, KeyInfo: string(s.Info)}
 	}

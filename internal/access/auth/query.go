@@ -31,6 +31,8 @@ type Query struct {
 	IsConnected  bool // the client has identified itself, so Access.RequiresTokens is satisfied
 	IsForwarded  bool // the client has come through a proxy
 	IsSubscribed bool // the client subscribes to Key, or is about to
+	// AllowsPublish is the field of that name in the client's message.Credential for Key.
+	AllowsPublish bool
 
 	// ignoresPattern keeps key_pattern from hiding the rules of a prefix from its sample key.
 	ignoresPattern bool

@@ -156,6 +156,7 @@ func (a *Authority) Ask(ctx context.Context, r grant.Request, q Question) (grant
 	}
 
 	r.Credential = a.JWT.AnswerCredential(r.Credential, answer.Expires)
+	r.Credential.AllowsPublish = answer.Allow.Publish
 	r.ForceRecovery = answer.Override.ForceRecovery
 	g, err := a.Grant(r)
 	return g, answer, err

@@ -65,6 +65,7 @@ func queryOf(r *grant.Request, action auth.Action) auth.Query {
 	return auth.Query{
 		Action: action, Key: r.Key, User: r.EntitledUser(), Proof: r.Proof(),
 		WithRules: isConnected, IsConnected: isConnected, IsForwarded: r.IsForwarded, IsSubscribed: r.IsSubscribed,
+		AllowsPublish: r.Credential.AllowsPublish,
 	}
 }
 

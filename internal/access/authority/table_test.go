@@ -46,6 +46,8 @@ func columns(key string) []column {
 	ann.User, listing.User = "ann", "ann"
 	user, listed := message.Credential{Kind: message.ConnectionToken, Bearer: ann}, message.Credential{Kind: message.ConnectionToken, Bearer: listing}
 	token, bare := message.Credential{Kind: message.KeyJWT}, message.Credential{Kind: message.BareHookAnswer}
+	writerToken, writerAnswer := token, bare
+	writerToken.AllowsPublish, writerAnswer.AllowsPublish = true, true
 	return []column{
 		// These clients send a credential with each key.
 		{"anon", grant.Request{User: "ann"}}, // Only the token for another key has named the user.
@@ -66,6 +68,10 @@ func columns(key string) []column {
 		{"c-hook", grant.Request{Rules: grant.Connected, Credential: bare, IsSubscribed: true, AsksToResume: true}},
 		{"c-list", grant.Request{Rules: grant.Connected, User: "ann", IsServerSide: true, IsSubscribed: true, AsksToResume: true}},
 		{"signed", grant.Request{Rules: grant.Signed}},
+		// The token or the subscribe hook of these subscribers has "allow": ["pub"].
+		{"w-tok", grant.Request{Rules: grant.Connected, Credential: writerToken, User: "ann", IsSubscribed: true}},
+		{"w-anon", grant.Request{Rules: grant.Connected, Credential: writerToken, IsSubscribed: true}},
+		{"w-hook", grant.Request{Rules: grant.Connected, Credential: writerAnswer, User: "ann", IsSubscribed: true}},
 	}
 }
 
@@ -110,6 +116,17 @@ func sections() (all []section) {
 			namespace.Namespace{Prefix: "closing-rule", Subscribe: namespace.Nobody, IsRule: true},
 			namespace.Namespace{Prefix: "me#", Subscribe: token, History: namespace.Subscribers},
 		)}},
+		{"writers", "k $k k#bob hook:k hook:k#bob own:#ann own:#bob me#bob marked:k marked:own:#bob closed:child:k rule app:k sealed", auth.Access{
+			PersonalPrefix: "me#", Sealed: "sealed", Apps: apps{}, Namespaces: table(
+				personal,
+				namespace.Namespace{Prefix: "hook:", Subscribe: backend},
+				namespace.Namespace{Prefix: "marked:", Markers: namespace.MarkersUsers},
+				namespace.Namespace{Prefix: "marked:own:", IsPersonal: new(true)},
+				namespace.Namespace{Prefix: "closed:", Publish: namespace.Nobody},
+				namespace.Namespace{Prefix: "closed:child:", Subscribe: users},
+				namespace.Namespace{Prefix: "rule", Publish: namespace.Nobody, IsRule: true},
+			),
+		}},
 		{"no personal keys", "ann", auth.Access{}},
 		{"history without resume", "unset nobody users token subscribers backend always rule plain-rule", auth.Access{Namespaces: table(
 			namespace.Namespace{Subscribe: everybody},

@@ -150,6 +150,7 @@ type SubscribeRequest struct {
 // Subscribed is the result of the subscribe hook.
 type Subscribed struct {
 	auth.Options
+	Allow   auth.Allow
 	Expires time.Time // when the subscription ends unless it is refreshed; zero means never
 }
 
@@ -160,6 +161,8 @@ func (c *Client) Subscribe(ctx context.Context, from Caller, r SubscribeRequest)
 			return errNoResult
 		}
 		found.Expires = r.expires()
+		// A backend may well answer "allow": true, which admits the client and grants nothing more.
+		_ = json.Unmarshal(r.Allow, &found.Allow)
 		found.Options, err = r.options()
 		return err
 	})

@@ -56,12 +56,15 @@ func centrifugePaths() []*Path {
 			Name: "centrifuge-publish", Kind: Write, Right: "publish", Accepts: tokensAndCookies | PublishHook, IsCharged: true,
 			Covers: []string{"Centrifuge publish", "stored messages"},
 			ask: func(c *Client) bool {
-				publish := fmt.Sprintf(`"publish":{"channel":%q,"data":%q}`, c.Key, c.Payload)
 				if c.Kind == SubscribeHook || c.KeyToken != "" {
-					return overWebSocket.call(c, subscribeToNew(c), publish)
+					return overWebSocket.call(c, subscribeToNew(c), publishCommand(c))
 				}
-				return overWebSocket.call(c, publish)
+				return overWebSocket.call(c, publishCommand(c))
 			},
+		},
+		{
+			Name: "centrifuge-publish-allowed", Kind: Write, Right: "publish", Accepts: KeyJWT | SubscribeHook, NeedsAllow: true, IsCharged: true,
+			ask: overWebSocket.asks(subscribeToNew, publishCommand),
 		},
 		{
 			Name: "centrifuge-presence", Kind: Query, Right: "presence", Covers: []string{"Centrifuge presence"},
@@ -134,6 +137,10 @@ func subscribeCommand(c *Client) string {
 
 func subscribeToNew(c *Client) string {
 	return fmt.Sprintf(`"subscribe":{"channel":%q,"token":%q}`, c.Key, c.KeyToken)
+}
+
+func publishCommand(c *Client) string {
+	return fmt.Sprintf(`"publish":{"channel":%q,"data":%q}`, c.Key, c.Payload)
 }
 
 // asksAbout returns the request of a path that needs no subscription. A client with a token for the
