@@ -62,11 +62,13 @@ type ConnectResult struct {
 	Keys     []string `json:"channels,omitempty"`  // the server subscribes the client to these keys
 }
 
-// SubscribeResult allows a subscription. ConnectResult explains the fields.
+// SubscribeResult allows a subscription. ConnectResult explains the first three fields.
 type SubscribeResult struct {
 	ExpireAt int64 `json:"expire_at,omitempty"`
 	Info     any   `json:"info,omitempty"`
 	Data     any   `json:"data,omitempty"`
+	// With "pub" in Allow, the subscriber may publish to the key, as with AllowPublish.
+	Allow []string `json:"allow,omitempty"`
 }
 
 // RefreshResult extends a connection or a subscription, or ends it if Expired is true.

@@ -29,6 +29,10 @@ func ValidFor(d time.Duration) TokenOption { return func(o *tokenOptions) { o.li
 // ForKey makes a token a subscription token, which opens the given key and no other.
 func ForKey(key string) TokenOption { return Claim("channel", key) }
 
+// AllowPublish lets the client publish to the key of ForKey while it is subscribed with this token.
+// That has an effect only where no namespace or rule sets publish.
+func AllowPublish() TokenOption { return Claim("allow", []string{"pub"}) }
+
 // Claim adds a claim to a token. For example, "info" is what other users may see of the user, and
 // "channels" lists keys to which the server subscribes the connection. Claim cannot change "sub",
 // "iat" and "exp".
@@ -70,6 +74,9 @@ func (o *tokenOptions) encode(user string, now int64) ([]byte, error) {
 		if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 			return nil, err
 		}
+	}
+	if _, isList := o.claims["allow"].([]string); isList && o.claims["channel"] == nil {
+		return nil, errors.New("AllowPublish needs ForKey")
 	}
 	o.claims["sub"], o.claims["iat"], o.claims["exp"] = user, now, now+*wholeSeconds(o.lifetime)
 	return json.Marshal(o.claims)

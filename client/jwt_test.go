@@ -16,16 +16,19 @@ import (
 func TestSignToken(t *testing.T) {
 	t.Parallel()
 	p := must(client.NewPublisher(client.PublisherConfig{JWTSecret: "secret"}))
-	token := must(p.SignToken("42", client.ForKey("k"), client.Claim("sub", "admin"), client.Claim("exp", nil)))
+	token := must(p.SignToken("42", client.ForKey("k"), client.AllowPublish(), client.Claim("sub", "admin"), client.Claim("exp", nil)))
 	var claims struct {
 		Sub, Channel string
 		Iat, Exp     int
+		Allow        []string
 	}
 	wantError(t, "decode", json.Unmarshal(must(base64.RawURLEncoding.DecodeString(strings.Split(token, ".")[1])), &claims), nil)
 	equal(t, "claims", []any{claims.Sub, claims.Channel, claims.Exp - claims.Iat}, []any{"42", "k", 600})
+	equal(t, "the claim allow", claims.Allow, []string{"pub"})
 
 	fails := func(_ string, err error) bool { return err != nil }
 	equal(t, "an empty key fails", fails(p.SignToken("42", client.ForKey(""))), true)
+	equal(t, "publishing without a key fails", fails(p.SignToken("42", client.AllowPublish())), true)
 	equal(t, "no lifetime fails", fails(p.SignToken("42", client.ValidFor(0))), true)
 	equal(t, "an invalid user fails", fails(p.SignToken("\xff")), true)
 	equal(t, "no secret fails", fails(must(client.NewPublisher(client.PublisherConfig{})).SignToken("42")), true)

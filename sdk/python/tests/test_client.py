@@ -126,6 +126,19 @@ def test_tokens_open_only_their_keys(gopush, node):
     assert not may_read(node, "inbox:#42", gopush.sign_key_token(42, "secret"))
 
 
+def test_key_token_allows_publishing(gopush):
+    def allowed(**options):
+        token = gopush.sign_key_token(42, "stage", **options)
+        return json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "==")).get("allow")
+
+    assert allowed() is None
+    assert allowed(allow={"pub"}) == ["pub"]
+    with pytest.raises(TypeError, match="allow"):
+        allowed(allow="pub")
+    with pytest.raises(ValueError, match="allow"):
+        allowed(allow=["publish"])
+
+
 def test_only_the_backend_says_that_a_user_has_signed_in(connect, proxy):
     gopush = connect(url=proxy.url)
     proxy.script = [(200, {}, b"{}")] * 2

@@ -7,6 +7,8 @@ export interface TokenOptions {
   info?: unknown;
   /** Makes the token a subscription token, which opens only this key. */
   channel?: string;
+  /** With "pub", the subscriber of `channel` may publish, unless a namespace sets `publish`. */
+  allow?: readonly "pub"[] | undefined;
   /** The keys to which the node subscribes the connection. */
   channels?: readonly string[] | undefined;
   /** Further claims, such as aud, iss or meta. They cannot replace the claims above. */
@@ -15,15 +17,20 @@ export interface TokenOptions {
 
 /** Returns a JWT for a user, signed with HS256. The user "" is anonymous. */
 export async function signToken(secret: string, user: string, options: TokenOptions) {
-  const { expiresIn = 600, info, channel, channels, claims } = options;
+  const { expiresIn = 600, info, channel, allow, channels, claims } = options;
   // A token whose exp is not a number would never expire.
   if (!(Number.isFinite(expiresIn) && expiresIn > 0)) {
     throw new TypeError("gopush: expiresIn must be a number of seconds above 0");
+  }
+  const isAllowValid = channel && Array.isArray(allow) && allow.every((name) => name === "pub");
+  if (allow !== undefined && !isAllowValid) {
+    throw new TypeError('gopush: allow must be ["pub"] or [], and needs the option channel');
   }
   const now = Math.floor(Date.now() / 1000);
   const payload = {
     ...claims,
     ...(info !== undefined && { info }),
+    ...(allow !== undefined && { allow }),
     ...(channels !== undefined && { channels }),
     // Without its channel, the token would be a connection token, which opens more keys.
     ...("channel" in options && { channel: required("channel", channel) }),

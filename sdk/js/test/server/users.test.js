@@ -36,6 +36,18 @@ test("a token for a key opens only that key, and needs the right secret", async 
   assert.equal(exp - iat, 600);
 });
 
+test("a token for a key can allow publishing", async () => {
+  const token = await gopush.signToken("42", { channel: "stage", allow: ["pub"] });
+  assert.deepEqual(JSON.parse(Buffer.from(token.split(".")[1], "base64url")).allow, ["pub"]);
+  for (const options of [
+    { allow: ["pub"] },
+    { channel: "stage", allow: "pub" },
+    { channel: "stage", allow: ["publish"] },
+  ]) {
+    await assert.rejects(gopush.signToken("42", options), /allow must be/);
+  }
+});
+
 test("registered tokens can be revoked one by one", async (t) => {
   const key = uniqueKey("secret:");
   const first = await gopush.registerToken(key);

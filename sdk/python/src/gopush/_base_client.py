@@ -6,7 +6,7 @@ import os
 import ssl
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
 import httpx2
 
@@ -97,10 +97,18 @@ class BaseClient(Generic[AnyTransport]):
         *,
         expires_in: Duration = 600,
         info: object = None,
+        allow: Iterable[Literal["pub"]] | None = None,
         claims: Mapping[str, object] | None = None,
     ) -> str:
-        """Return a subscription JWT, which opens only one key for a user."""
-        own = without_none({"info": info, "channel": check.name("key", key)})
+        """Return a subscription JWT, which opens only one key for a user.
+
+        With allow=["pub"], the subscriber may publish to the key, unless a namespace sets publish.
+        """
+        if allow is not None:
+            allow = check.items("allow", allow)
+            if not set(allow) <= {"pub"}:
+                raise ValueError(f'allow must be ["pub"] or [], not {allow!r}')
+        own = without_none({"info": info, "channel": check.name("key", key), "allow": allow})
         return self._sign(user, expires_in, {**(claims or {}), **own})
 
     def _sign(self, user: Name, expires_in: Duration, claims: Mapping[str, object]) -> str:
