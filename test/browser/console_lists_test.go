@@ -52,8 +52,9 @@ func (p *tab) expectList(n *testkit.Node, l consoleList) {
 		}
 		p.evaluate(`window.before = ` + read + `; pressed.focus()`)
 		p.press("Enter")
-		p.await(read + ` !== before`)
-		if !l.replaces {
+		// The last page may only repeat items.
+		hasNewRows := p.await(read+` !== before ? "rows" : !pressed.isConnected && "end"`) == "rows"
+		if hasNewRows && !l.replaces {
 			p.expectValue(`document.activeElement.closest("tr, li") === document.querySelectorAll(`+quoteJS(l.cells)+`)[`+strconv.Itoa(len(rows))+`].closest("tr, li")`, "true")
 		}
 	}

@@ -334,9 +334,9 @@ func consoleCoversNothing(t *testing.T, b *browser) {
 	p.resize(360, 740)
 
 	p.openConsole(n.AdminURL("/#/key/" + key))
-	p.evaluate(`addEventListener("scrollend", () => { window.stopped = scrollY; })`)
 	p.pressOn(".messages li:last-child button")
-	p.await(`stopped === scrollY && ` + isBelowHeader(`document.querySelector(".why h2")`))
+	p.await(`document.querySelector(".payload").innerText.includes(document.activeElement.parentNode.dataset.id)`)
+	p.expectValue(isBelowHeader(`document.querySelector(".why h2")`), "true")
 
 	for _, screen := range []string{"audit", "keys"} {
 		p.openConsole(n.AdminURL("/#/" + screen))

@@ -85,7 +85,8 @@ export function rememberFocus(node) {
   const focused = document.activeElement, label = node.contains(focused) ? labelOf(focused) : null;
   const section = focused?.closest("section");
   return () => {
-    if (label === null || node.contains(document.activeElement)) return;
+    const hasFocus = node.contains(document.activeElement) && !document.activeElement.disabled;
+    if (label === null || hasFocus) return;
     const around = section?.isConnected ? section : node.closest("main");
     const same = [...(around ?? node).querySelectorAll("a, button, input, select")].find(e => labelOf(e) === label && !e.disabled);
     if (!same && around) around.tabIndex = -1;

@@ -1,7 +1,7 @@
 // A key: its messages, what became of each, who is present, its receipts, and its connections.
 
 import {drawFoot, empty, exact, h, keyLink, panel, reveal, table, userLink} from "./dom.js";
-import {findUsersByName, get, isKnownUser, keyPath, maybe} from "./api.js";
+import {findUsersByName, get, isKnownUser, keyPath, maybe, Refusal} from "./api.js";
 import {nameOf, withNames} from "./names.js";
 import {ask} from "./ask.js";
 import {asOf, follow} from "./follow.js";
@@ -61,10 +61,10 @@ export async function key({name, query, signal, show, redraw}) {
     answer = {...explained, opened: new Set()};
     redraw();
   };
-  const choose = id => {
+  const choose = async id => {
     history.replaceState(null, "", link("key", name, {id, user})); // a reload shows it again, and a colleague who gets the link sees it, too
-    tell(id);
-    if (innerWidth <= 900) document.querySelector(".why").scrollIntoView({behavior: "smooth"});
+    await tell(id); // The explanation changes the page's height, which would disturb the scrolling.
+    if (innerWidth <= 900 && chosen === id && !signal.aborted) document.querySelector(".why").scrollIntoView();
   };
   const row = m => {
     const [words, css] = m.receipt === "sent" ? ["sent", "warn"] : states[m.receipt] ?? outcomes[m.outcome] ?? [m.outcome, ""];
@@ -142,7 +142,7 @@ async function fetchMessages({name, user, before, signal}, known = []) {
   const read = before => readStored(name, {reverse: 1, limit: shownMessages, before}, signal);
   const why = await maybe(get("/v1/why", {key: name, user, limit: shownMessages, before}, signal));
   if (why.error) {
-    const {messages, next} = await read(before);
+    const {messages, next} = why.error instanceof Refusal ? await read(before) : {}; // A silent node would make the user wait twice.
     if (before && !messages) throw why.error;
     return {why, items: (messages ?? []).map(stored => ({id: stored.id, outcome: "", stored})), next};
   }
