@@ -79,6 +79,8 @@ type CentrifugeRequest struct {
 	Filter json.RawMessage `json:"filter,omitempty"`
 	// Cookie is sent with the WebSocket handshake of connect.
 	Cookie string `json:"cookie,omitempty"`
+	// Compression makes centrifuge-go offer permessage-deflate, as centrifuge-js always does.
+	Compression bool `json:"compression,omitempty"`
 
 	Channel string              `json:"channel,omitempty"`
 	Method  string              `json:"method,omitempty"`

@@ -25,7 +25,7 @@ type request struct {
 	Tokens                       []string
 	Since                        *position
 	Limit                        int32
-	Reverse                      bool
+	Reverse, Compression         bool
 	JoinLeave                    bool `json:"join_leave"`
 	Cookie, Delta                string
 	Filter                       *filterNode
@@ -184,6 +184,7 @@ func (d *driver) connect(r request) error {
 	config := centrifuge.Config{
 		Token: r.Token, ReadTimeout: timeout, WriteTimeout: timeout, HandshakeTimeout: timeout,
 		MinReconnectDelay: 5 * time.Millisecond, MaxReconnectDelay: 100 * time.Millisecond,
+		EnableCompression: r.Compression,
 	}
 	if r.PingDelay != 0 {
 		config.ReadTimeout = 0
