@@ -23,12 +23,14 @@ var _ channel.DeletionSink = (*loop)(nil)
 
 // NotifyDeleted implements channel.DeletionSink.
 func (l *loop) NotifyDeleted(ch *channel.Channel, ref uint32, d *message.Deletion, notified chan<- int) {
-	l.queue.put(queueItem{do: func(l *loop) {
+	notify := func(l *loop) {
 		notice := d.AppendJSON(nil)
 		l.closeSubscribers(ch, ref, func(c *conn) bool {
 			return !c.isClosing() && l.subs.BySet(c, ref).kinds&liveKinds != 0 && sendDeleted(l, c, notice)
 		}, func(n int) { notified <- n })
-	}})
+	}
+	// A client would keep showing a deleted message that it gets after the notice.
+	l.queue.put(queueItem{do: func(l *loop) { l.fanout.AfterPosted(l, ch, ref, notify) }})
 }
 
 // sendDeleted sends the notice if the client wants it, and reports whether it did.
