@@ -41,8 +41,10 @@ type PublisherConfig struct {
 	// callers' contexts, such as a trace or credentials. The default is therefore true only if
 	// HTTPClient is nil.
 	//
-	// A call whose deadline or TryTimeout is less than about 10 s away never shares, because a
-	// neighbor can delay it for that long while a node fails.
+	// While a node fails, a neighbor can delay a shared request for almost 10 s. A call with less
+	// time, by its deadline or TryTimeout, is therefore also sent alone after half of that time, and
+	// may then report a duplicate. It never shares if it has less than about 1 s, or if its message
+	// may be unstored and would be delivered twice.
 	Share *bool
 
 	// RetryFor is how long a failed push of a stored message is retried, unless its context ends

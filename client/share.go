@@ -5,7 +5,7 @@ package client
 //  1. A lone call leaves immediately. The others gather in a group, which leaves when a request
 //     ends, when it is full, or after maxGathering. See queue.
 //  2. Only the first attempt shares. Each caller keeps its own result, retries, deadline,
-//     cancellation and idempotency key. See Publisher.Push and queue.push.
+//     cancellation and idempotency key. See Publisher.Push and queue.repeatIfLate.
 //  3. A refused or skipped message is sent again alone, so that it gets the error of a lone push,
 //     and fails no neighbor. Some pushes never share, and those that cannot be retried share only
 //     with each other. See sharedOutcome, mayShare and sharer.
@@ -16,11 +16,13 @@ package client
 import (
 	"context"
 	"errors"
+	"math"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -36,8 +38,11 @@ const (
 	// A larger payload gains little from sharing. A full group stays below the 1 MiB of nginx.
 	maxSharedPayload = 8 << 10
 	// A node responds to a group when its last push has ended, which with default settings takes up
-	// to 9 seconds. A call with less time could fail because of a neighbor.
-	minSharedTimeout = 9500 * time.Millisecond
+	// to 9 seconds. A call with less time could fail because of a neighbor, so it shares only if
+	// queue.repeatIfLate can help it.
+	maxGroupDuration = 9500 * time.Millisecond
+	// With less time, a call would be repeated whenever the node is a little slow.
+	minSharedTimeout = 900 * time.Millisecond
 	// See queue.isStuck.
 	stuckAfter = 250 * time.Millisecond
 )
@@ -45,21 +50,36 @@ const (
 // errSendAlone means that a shared push was certainly not applied, and needs a request of its own.
 var errSendAlone error = &Error{Code: CodeSkipped}
 
+var errNotRepeated = errors.New("the push was not repeated")
+
 // A sharer has the queues of a Publisher. If it is nil, every push goes alone.
 type sharer struct {
 	retryable, once queue
 }
 
+// A sendFunc sends a push once, in a request of its own.
+type sendFunc func(context.Context) (Receipt, error)
+
 // push makes the first attempt of a push, if necessary by calling alone.
-func (s *sharer) push(ctx context.Context, to destination, push *Push, alone func() (Receipt, error)) (Receipt, error) {
-	switch {
-	case s == nil || !mayShare(ctx, push):
-		s.flush()
-		return alone()
-	case push.isRetryable():
-		return s.retryable.push(ctx, to, push, alone)
+func (s *sharer) push(ctx context.Context, to destination, push *Push, alone sendFunc) (receipt Receipt, err error) {
+	if s == nil {
+		return alone(ctx)
 	}
-	return s.once.push(ctx, to, push, alone)
+	q := &s.once
+	if push.isRetryable() {
+		q = &s.retryable
+	}
+
+	if mayShare(push) && q.hasTimeToShare(ctx, push) {
+		receipt, err = q.push(ctx, to, push, alone)
+	} else {
+		s.flush()
+		receipt, err = alone(ctx)
+	}
+	if receipt.ID != "" && !receipt.Stored {
+		q.hasUnstored.Store(true)
+	}
+	return receipt, err
 }
 
 // flush sends the gathered groups.
@@ -71,10 +91,7 @@ func (s *sharer) flush() {
 }
 
 // mayShare reports whether push has the same outcome in a shared request as in its own.
-func mayShare(ctx context.Context, push *Push) bool {
-	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < minSharedTimeout || ctx.Err() != nil {
-		return false
-	}
+func mayShare(push *Push) bool {
 	// Without the permission admin, an edit fails the whole request. A scheduled push would delay
 	// the response to its neighbors.
 	if push.Edit != "" || !push.At.IsZero() || push.Delay != 0 {
@@ -104,6 +121,8 @@ type destination struct {
 
 // A queue gathers pushes while requests are in progress.
 type queue struct {
+	hasUnstored atomic.Bool // a node has acknowledged a push without storing it
+
 	mu           sync.Mutex
 	next         *group        // the calls that have not left yet, or nil
 	active       []time.Time   // the start time of each request in progress, oldest first
@@ -116,7 +135,7 @@ type group struct {
 	calls   []*sharedCall // guarded by queue.mu until the group leaves, and then constant
 	waiting int           // the callers that have not given up; guarded by queue.mu
 	timer   *time.Timer
-	ctx     context.Context // ends when all callers have given up
+	ctx     context.Context // ends after done is closed, or when all callers have given up
 	cancel  context.CancelCauseFunc
 	done    chan struct{} // closed when each call has its outcome
 }
@@ -127,10 +146,10 @@ type sharedCall struct {
 	err     error
 }
 
-func (q *queue) push(ctx context.Context, to destination, push *Push, alone func() (Receipt, error)) (Receipt, error) {
+func (q *queue) push(ctx context.Context, to destination, push *Push, alone sendFunc) (Receipt, error) {
 	if started, ok := q.startAlone(); ok {
 		defer q.finish(started)
-		return alone()
+		return alone(ctx)
 	}
 
 	item, err := push.encode()
@@ -139,13 +158,65 @@ func (q *queue) push(ctx context.Context, to destination, push *Push, alone func
 	}
 	call := &sharedCall{item: item}
 	g := q.join(to, call)
+	receipt, err := q.repeatIfLate(ctx, g, push, alone)
+	if err == nil {
+		q.giveUp(g, call, nil)
+		return receipt, nil
+	}
+
 	select {
 	case <-g.done:
-		return call.receipt, call.err
+		return call.receipt, withUnknownOutcome(call.err, err != errNotRepeated && mayBeStored(err))
 	case <-ctx.Done():
 		q.giveUp(g, call, ctx.Err())
 		return Receipt{}, &url.Error{Op: "Post", URL: redact(to.base.String()), Err: context.Cause(ctx)}
 	}
+}
+
+// repeatIfLate keeps a stuck neighbor from making a call miss its deadline. If g has no response
+// after half of the call's time, it also sends the push alone, until either request ends. Otherwise
+// it returns errNotRepeated.
+func (q *queue) repeatIfLate(ctx context.Context, g *group, push *Push, alone sendFunc) (Receipt, error) {
+	left := timeLeft(ctx)
+	if left >= maxGroupDuration {
+		return Receipt{}, errNotRepeated
+	}
+	select {
+	case <-g.done:
+	case <-ctx.Done():
+	case <-time.After(left / 2):
+		if q.mayRepeat(push) {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			defer context.AfterFunc(g.ctx, cancel)()
+			return alone(ctx)
+		}
+	}
+	return Receipt{}, errNotRepeated
+}
+
+// hasTimeToShare reports whether no neighbor can make push miss the deadline of ctx.
+func (q *queue) hasTimeToShare(ctx context.Context, push *Push) bool {
+	needed := maxGroupDuration
+	if q.mayRepeat(push) {
+		needed = minSharedTimeout
+	}
+	return timeLeft(ctx) >= needed && ctx.Err() == nil
+}
+
+// mayRepeat reports whether a node would recognize push as a duplicate, which it does for stored
+// messages. Only receipts show that a namespace stores nothing. So the result is wrong for such a
+// namespace until its first receipt, and a late push can then be delivered twice, as by any retry.
+func (q *queue) mayRepeat(push *Push) bool {
+	return push.isRetryable() && (push.Expire > 0 || !q.hasUnstored.Load())
+}
+
+// timeLeft returns the time until the deadline of ctx.
+func timeLeft(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return time.Until(deadline)
+	}
+	return math.MaxInt64
 }
 
 // startAlone reports whether a call need not gather, and then records the start of its request.

@@ -28,7 +28,8 @@ type seenRequest struct {
 	ctx  context.Context
 }
 
-// RoundTrip takes 7 seconds for the key "stuck", as if its owner were frozen.
+// RoundTrip takes 7 seconds for the key "stuck", as if its owner were frozen. A request with the key
+// "live" stores nothing.
 func (n *slowNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	keys, body := []string{strings.TrimPrefix(r.URL.Path, "/v1/push/")}, receiptJSON
 	if r.URL.Path == "/v1/push" {
@@ -41,6 +42,9 @@ func (n *slowNode) RoundTrip(r *http.Request) (*http.Response, error) {
 			keys = append(keys, m.Key)
 		}
 		body = `{"results":[` + strings.Join(slices.Repeat([]string{receiptJSON}, len(keys)), ",") + `]}`
+	}
+	if slices.Contains(keys, "live") {
+		body = strings.ReplaceAll(body, `"stored":true`, `"stored":false`)
 	}
 	n.mu.Lock()
 	n.requests = append(n.requests, seenRequest{keys, r.Context()})
@@ -119,7 +123,7 @@ func TestSharingFollowsTheConfiguration(t *testing.T) {
 	for name, cfg := range map[string]client.PublisherConfig{
 		"an own HTTP client": {},
 		"Share is false":     {Share: new(false)},
-		"a short TryTimeout": {Share: new(true), TryTimeout: 5 * time.Second},
+		"a short TryTimeout": {Share: new(true), TryTimeout: 500 * time.Millisecond},
 	} {
 		withSlowNode(t, time.Millisecond, func(t *testing.T, _ *client.Publisher, node *slowNode) {
 			cfg.HTTPClient = &http.Client{Transport: node}
@@ -137,7 +141,7 @@ func TestOtherCallsSendTheGatheredGroup(t *testing.T) {
 		"an edit":          func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.Edit("1-0")) },
 		"a scheduled push": func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.Delay(time.Hour)) },
 		"a near deadline": func(ctx context.Context, p *client.Publisher) {
-			ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+			ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 			defer cancel()
 			p.Push(ctx, "k", nil)
 		},
@@ -148,6 +152,64 @@ func TestOtherCallsSendTheGatheredGroup(t *testing.T) {
 			equal(t, name, node.sizes(), []int{1, 1, 1, 3})
 		})
 	}
+}
+
+// withTimeout returns a context that ends after d, or with the test.
+func withTimeout(t *testing.T, d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func TestPushesWithOrdinaryDeadlineShare(t *testing.T) {
+	t.Parallel()
+	withSlowNode(t, 10*time.Millisecond, func(t *testing.T, p *client.Publisher, node *slowNode) {
+		startPushes(withTimeout(t, 5*time.Second), p, 7, "k")
+		time.Sleep(time.Minute)
+		equal(t, "the requests", node.sizes(), []int{1, 1, 5})
+	})
+}
+
+func TestSharingMakesNoPushMissItsDeadline(t *testing.T) {
+	t.Parallel()
+	for neighbor, delay := range map[string]time.Duration{"stuck": 10 * time.Millisecond, "slow": 4 * time.Second} {
+		withSlowNode(t, delay, func(t *testing.T, p *client.Publisher, node *slowNode) {
+			startPushes(t.Context(), p, 2, "lone")
+			other := startPushes(t.Context(), p, 1, neighbor)
+			wantError(t, "a push beside a "+neighbor+" one", <-startPushes(withTimeout(t, 5*time.Second), p, 1, "k"), nil)
+			wantError(t, "its neighbor", <-other, nil)
+			equal(t, "the requests", node.sizes(), []int{1, 1, 1, 2})
+		})
+	}
+}
+
+func TestPushWithDeadlineGoesAloneIfRepeatingItIsUnsafe(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		earlierKey string
+		option     client.PushOption
+		want       []int
+	}{
+		"an unstored push":                   {"k", client.Expire(client.LiveOnly), []int{1, 1, 1, 1, 1}},
+		"a push without retries":             {"k", client.Once(), []int{1, 1, 1, 1, 1}},
+		"a namespace that stores nothing":    {"live", client.Expire(0), []int{1, 1, 1, 1, 1}},
+		"that namespace, and a given expiry": {"live", client.Expire(time.Hour), []int{1, 1, 1, 2}},
+	} {
+		withSlowNode(t, time.Millisecond, func(t *testing.T, p *client.Publisher, node *slowNode) {
+			must(p.Push(t.Context(), c.earlierKey, nil))
+			startPushes(withTimeout(t, 5*time.Second), p, 4, "k", c.option)
+			time.Sleep(time.Minute)
+			equal(t, name, node.sizes(), c.want)
+		})
+	}
+
+	// The Publisher learns of the namespace only after the shared request has left.
+	withSlowNode(t, 10*time.Millisecond, func(t *testing.T, p *client.Publisher, node *slowNode) {
+		startPushes(withTimeout(t, 5*time.Second), p, 3, "live")
+		startPushes(t.Context(), p, 1, "stuck")
+		time.Sleep(time.Minute)
+		equal(t, "the first pushes to the namespace", node.sizes(), []int{1, 1, 2})
+	})
 }
 
 func TestSharedRequestBelongsToNoCaller(t *testing.T) {
