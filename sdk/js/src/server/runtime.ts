@@ -31,3 +31,16 @@ const asyncHooks = process?.versions?.node && process.getBuiltinModule?.("node:a
 export function captureContext(): Context | undefined {
   return asyncHooks ? new asyncHooks.AsyncResource("gopush") : undefined;
 }
+
+/**
+ * Returns a context without values. No runtime has an API for that, so this deletes the private
+ * field in which Node.js keeps them. In other runtimes, the result is the current context.
+ */
+export function emptyContext(): Context | undefined {
+  const context = captureContext();
+  if (!context) return undefined;
+  for (const field of Object.getOwnPropertySymbols(context)) {
+    if (field.description === "context_frame") Reflect.deleteProperty(context, field);
+  }
+  return context;
+}

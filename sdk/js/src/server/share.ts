@@ -10,7 +10,7 @@
 
 import { GopushError, isTemporary } from "./errors.js";
 import { type Item, type Outcome, attempt, sendItems } from "./push.js";
-import { type Context, captureContext, isNextBuild, isWorker } from "./runtime.js";
+import { type Context, captureContext, emptyContext, isNextBuild, isWorker } from "./runtime.js";
 import { type Transport, type TransportOptions, defaultTimeout } from "./transport.js";
 import { abortable } from "./wait.js";
 
@@ -27,8 +27,8 @@ const maxCharacters = 5 << 10;
 const slowAfter = 250;
 const maxRecentWhileSlow = 32;
 
-/** The context in which this module was loaded. A client may be created within a caller's. */
-const moduleContext = captureContext();
+/** The context of shared requests. Even this module may be loaded within a caller's context. */
+const sharedContext = emptyContext();
 
 interface Member {
   item: Item;
@@ -52,7 +52,7 @@ export function isSharing({ share, fetch, timeout = defaultTimeout }: TransportO
   // During a build, the fetch of Next.js holds back requests, but only in the context of a page.
   if (isNextBuild) return false;
   // Without access to contexts, a shared request would run in that of one caller.
-  if (!moduleContext) return false;
+  if (!sharedContext) return false;
   return share ?? !fetch;
 }
 
@@ -137,7 +137,7 @@ export class Sharer {
     const getItems = () => (sent = members.filter(isWaiting)).map(({ item }) => item);
     try {
       const send = () => sendItems(this.#transport, getItems, request.signal);
-      const outcomes = await moduleContext!.runInAsyncScope(send);
+      const outcomes = await sharedContext!.runInAsyncScope(send);
       sent.forEach(({ resolve }, i) => resolve(unlessRefused(outcomes[i]!)));
     } catch (error) {
       for (const { resolve } of sent) resolve(outcomeOfFailedRequest(error));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { execFile } from "node:child_process";
+import { createRequire } from "node:module";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { connect, node, range, refuse, setup } from "./support.js";
@@ -177,6 +178,19 @@ test("a shared request has no caller's context, and any other has its own", asyn
   assert.deepEqual(
     requests.map(({ keys, caller }) => `${keys} ${caller}`),
     ["a,b undefined", "c c", "d d", "a a", "b b"],
+  );
+});
+
+test("a shared request lacks the context in which the module was first loaded", async (t) => {
+  const context = new AsyncLocalStorage();
+  const requests = holdRequests(t, () => ({ caller: context.getStore() }));
+  const load = () => createRequire(import.meta.url)("../../dist/cjs/server/index.js");
+  const { Gopush } = context.run("importer", load);
+  pushEach(new Gopush(), "ab");
+  await tick();
+  assert.deepEqual(
+    requests.map(({ keys, caller }) => `${keys} ${caller}`),
+    ["a,b undefined"],
   );
 });
 
