@@ -52,6 +52,17 @@ func TestInboxReachesMessagesBeyondTheCountedOnes(t *testing.T) {
 	}
 }
 
+func TestLongPageHasALimit(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, make([]string, maxLongPage+5)...)
+	for asked, want := range map[int]int{-1: maxInboxMessages, 150: 150, 1 << 40: maxLongPage} {
+		page, err := f.service.Inbox(t.Context(), grant.ForBackend("k"), device("ann", ""), Query{LongLimit: asked})
+		if err != nil || len(page.Messages) != want || page.Next == "" {
+			t.Errorf("with LongLimit %d, the page has %d messages, next %q and the error %v; want %d", asked, len(page.Messages), page.Next, err, want)
+		}
+	}
+}
+
 func TestLargeEditsKeepTheirPayloadsAndPlaces(t *testing.T) {
 	f := newFixture(t)
 	f.push("k", time.Hour, "", "", "")

@@ -37,7 +37,7 @@ type pager struct {
 func (s *Service) newPager(key string, q Query, r reader) *pager {
 	p := &pager{service: s, key: key, reader: r, view: q.View, ids: sortIDs(q.IDs)}
 	p.before = int64(*cmp.Or(q.Before, new(ID(math.MaxInt64))))
-	p.limit = *cmp.Or(q.Limit, new(maxInboxMessages))
+	p.limit = max(*cmp.Or(q.Limit, new(maxInboxMessages)), min(q.LongLimit, maxLongPage))
 	if p.view == "" && len(p.ids) == 0 {
 		p.view = viewInbox
 	}

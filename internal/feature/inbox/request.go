@@ -16,6 +16,10 @@ import (
 // maxInboxMessages is the maximum number of messages that a request names, or that a page has.
 const maxInboxMessages = 100
 
+// maxLongPage is the maximum value of Query.LongLimit. A page of the JavaScript SDK keeps that many
+// messages.
+const maxLongPage = 1000
+
 // An ID is a message ID in a request. In JSON, it is a string or a number.
 type ID int64
 
@@ -76,6 +80,9 @@ type Query struct {
 	IDs    []ID   `json:"ids"`
 
 	WantsForecast bool `json:"-"` // the answer must have a Forecast
+	// LongLimit, if it is higher, replaces Limit for a client that gets no payloads. It is cut to
+	// maxLongPage.
+	LongLimit int `json:"-"`
 }
 
 var errInboxLimit = fmt.Errorf("limit is a number from 0 to %d", maxInboxMessages)

@@ -30,6 +30,9 @@ type command struct {
 	// IsBrief asks for a history or an inbox without the contents of its messages, which a client
 	// already has after a reconnect. This addition to the protocol is outside the data of an rpc.
 	IsBrief bool `json:"gopush_brief"`
+	// BriefLimit raises the limit of a brief inbox above what the data of the rpc may ask for, so
+	// that one page can cover all messages that the client has.
+	BriefLimit int `json:"gopush_limit"`
 	// IsResume marks a history command with which the JavaScript package resumes a key to which it
 	// is subscribed already. The namespace's setting "recovery" then applies, as to a subscription.
 	IsResume bool `json:"gopush_resume"`

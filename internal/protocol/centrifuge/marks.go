@@ -72,6 +72,9 @@ func (p *Protocol) inbox(s gateway.Session, c *client, cmd *command, do *gateway
 	c.noteLoaded(r.Key)
 	report, maxBytes, isBrief := s.ReadReport(), s.Limits().MaxPendingBytes, cmd.IsBrief
 	r.WantsForecast = c.has(countsInbox)
+	if isBrief {
+		r.LongLimit = cmd.BriefLimit
+	}
 	do.Job.MaxReply = maxBytes
 	c.format.answerLater(cmd.ID, do, func(ctx context.Context) (*reply, error) {
 		page, err := p.cfg.Receipts.Inbox(ctx, g, holder, r.Query)

@@ -33,6 +33,7 @@ func EntriesWithoutPath() map[string][]string {
 		),
 		"it has the handler of a GET request that has a path":                              entries("HEAD ", "/1/msg/get /msg/get"),
 		"it only leaves out a part of the answer to a command that has a path":             entries("Centrifuge ", "gopush_brief gopush_resume"),
+		"it only sets the size of a page of a command that has a path":                     entries("Centrifuge ", "gopush_limit"),
 		"no client reads it, and TestOneUserCannotFillTheStore checks its share":           entries("stored ", "claims deadlines events last_seen"),
 		"no client reads it, and TestErasureDeletesWaitingClientEvents checks its erasure": entries("Pusher pusher:", "webhooks"),
 	}

@@ -1,4 +1,5 @@
 import type { Connection } from "./connection.js";
+import type { GopushError } from "./error.js";
 import type { KeyListener, Notice } from "./key.js";
 import { addLive, covers, isBefore, maxMessages, merge, placedMessages, placeOf } from "./list.js";
 import type { Entry, List } from "./list.js";
@@ -41,7 +42,8 @@ export interface ListConfig {
  *
  * After a reconnect, the node replays the missed messages, but not the notices of marks and
  * deletions. So the list is loaded again, in brief pages. Those have no payloads, which come from
- * the previous list and from the replay instead.
+ * the previous list and from the replay instead. One page usually covers the whole list, and a
+ * second one the part of the replay that has arrived after the first request.
  */
 export class FeedFollower implements KeyListener {
   protected readonly config: ListConfig;
@@ -51,6 +53,8 @@ export class FeedFollower implements KeyListener {
   /** The messages that have arrived while the list was outdated or loading, by their IDs. */
   readonly #arrived = new Map<string, Message>();
   #onArrival?: () => void;
+  /** Limits the size of pages, once the node has refused one as too large. */
+  #maxRows = Infinity;
 
   constructor(config: ListConfig) {
     this.config = config;
@@ -155,17 +159,38 @@ export class FeedFollower implements KeyListener {
     const places = previous ? placedMessages(previous).map(placeOf) : [];
     const oldest = places.at(-1);
     const limit = Math.max(maxMessages, places.length);
-    let list = await this.#addPage({ messages: [] }, known);
-    while (oldest && list.messages.length < limit && !covers(list, oldest))
-      list = await this.#addPage(list, known, oldest);
+    let list: List = { messages: [] };
+    if (!known || !oldest) return this.#addPage(list, known);
+
+    const { pageSize } = this.config;
+    do {
+      const expected = this.#countHeld(known, oldest, list.next);
+      const size = Math.max(pageSize, Math.min(expected, limit - list.messages.length));
+      // A short list is filled up with older messages, which replace the deleted ones.
+      const isShort = !list.next && size === pageSize;
+      list = await this.#addPage(list, known, isShort ? undefined : oldest, size);
+    } while (list.messages.length < limit && !covers(list, oldest));
     return list;
   }
 
+  /** Counts the known and the arrived messages from the ID `oldest` on, and below `before`. */
+  #countHeld(known: Map<string, Entry>, oldest: string, before?: string): number {
+    const held = [...known.values(), ...this.#arrived.values()];
+    const ids = new Set(held.map((message) => this.cursorOf(message)));
+    return [...ids].filter((id) => !isBefore(id, oldest) && (!before || isBefore(id, before)))
+      .length;
+  }
+
   /** Adds a page, but nothing below the ID `oldest`. It does not download the known messages. */
-  async #addPage(list: List, known?: Map<string, Entry>, oldest = "0-0"): Promise<List> {
-    let missing = this.config.pageSize;
+  async #addPage(
+    list: List,
+    known?: Map<string, Entry>,
+    oldest = "0-0",
+    size = this.config.pageSize,
+  ): Promise<List> {
+    let missing = size;
     do {
-      const page = await this.readPage(list.next, missing, !!known);
+      const page = await this.#readFittingPage(list.next, missing, !!known);
       const rows = page.messages.filter((row) => !isBefore(this.cursorOf(row), oldest));
       const next = rows.length < page.messages.length ? oldest : page.next;
       const messages = known ? await this.#addPayloads(rows, list.next, known) : rows;
@@ -173,6 +198,21 @@ export class FeedFollower implements KeyListener {
       missing -= rows.length;
     } while (missing > 0 && !covers(list, oldest));
     return list;
+  }
+
+  /** Is like `readPage`, but shortens a long page until it fits into `max_pending_bytes`. */
+  async #readFittingPage(before: string | undefined, wanted: number, isBrief: boolean) {
+    const { pageSize } = this.config;
+    for (;;) {
+      const limit = Math.min(wanted, this.#maxRows);
+      try {
+        return await this.readPage(before, limit, isBrief);
+      } catch (error) {
+        // The node counts the payloads even for a brief page, because it has to read them.
+        if ((error as GopushError).code !== "too_large" || limit <= pageSize) throw error;
+        this.#maxRows = Math.max(pageSize, Math.ceil(limit / 2));
+      }
+    }
   }
 
   /** Completes the rows of a brief page that begins below the ID `before`. */
@@ -189,7 +229,8 @@ export class FeedFollower implements KeyListener {
     for (const [i, row] of rows.entries()) {
       while (!find(row)) {
         const unknown = rows.slice(i).findIndex(find);
-        const page = await this.readPage(before, unknown < 0 ? rows.length - i : unknown, false);
+        const limit = Math.min(unknown < 0 ? rows.length - i : unknown, this.config.pageSize);
+        const page = await this.readPage(before, limit, false);
         page.messages.forEach((message) => known.set(message.id, message));
         // If the row has been removed meanwhile, a notice or a newer version says so.
         if (covers(page, this.cursorOf(row))) break;

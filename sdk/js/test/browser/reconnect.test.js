@@ -8,9 +8,9 @@ const clients = new URL("../../../../test/clients/centrifuge/", import.meta.url)
 const WebSocket = createRequire(clients)("ws");
 const backend = connectBackend();
 
-/** Opens a live value on a connection of its own, and counts the bytes in both directions. */
+/** Opens a live value on a connection of its own, and counts its bytes and requests for lists. */
 async function openPage(t, user, open, options) {
-  const page = { bytes: 0 };
+  const page = { bytes: 0, lists: 0 };
   class websocket extends WebSocket {
     constructor(...parameters) {
       super(...parameters);
@@ -18,6 +18,7 @@ async function openPage(t, user, open, options) {
     }
     send(frame) {
       page.bytes += frame.length;
+      page.lists += frame.match(/"history"|"gopush\.inbox"/g)?.length ?? 0;
       super.send(frame);
     }
   }
@@ -40,11 +41,11 @@ async function openPage(t, user, open, options) {
 
 const becomesLive = ({ value }) => until(() => value.state.status === "live");
 
-/** Takes the pages offline during a function, and counts their bytes anew. */
+/** Takes the pages offline during a function, and resets their counters. */
 async function miss(pages, change) {
   pages.forEach((page) => page.go("offline"));
   await change();
-  pages.forEach((page) => Object.assign(page, { bytes: 0 }).go("online"));
+  pages.forEach((page) => Object.assign(page, { bytes: 0, lists: 0 }).go("online"));
   await Promise.all(pages.map(becomesLive));
 }
 
@@ -85,6 +86,44 @@ describe("after a reconnect", { concurrency: true }, () => {
           t.diagnostic(`${bytes} bytes, and ${plain.bytes} for a plain subscription`);
           assert.ok(bytes <= 1.3 * plain.bytes, "too many bytes");
         }
+      });
+    }
+
+    // The large messages exceed the size of one answer.
+    for (const [watched, missed, size, maxLists] of [
+      [250, 0, 100, 1],
+      [250, 30, 100, 2],
+      [0, 400, 100, 2],
+      [130, 0, 8000, 5],
+    ]) {
+      test(`lists of ${prefix} with ${watched} watched and ${missed} missed messages need few requests`, async (t) => {
+        const user = uniqueKey("user");
+        const key = prefix + user;
+        const pushed = [];
+        const push = async (count) => {
+          for (let left = count; left > 0; left -= 50) {
+            const numbers = range(Math.min(left, 50)).map((i) => pushed.length + i);
+            pushed.push(...numbers);
+            await backend.pushBatch(numbers.map((n) => ({ key, data: `${n}`.padEnd(size) })));
+          }
+        };
+        await push(40);
+        const pages = [
+          await openPage(t, user, (client) => client.feed(key, { pageSize: 20 })),
+          await openPage(t, user, (client) => client.inbox(key, { pageSize: 20 })),
+        ];
+        await push(watched);
+        await until(() => pages.every(({ value }) => value.state.messages.length === 20 + watched));
+
+        await miss(pages, () => push(missed));
+        const [feed, inbox] = pages.map(({ value }) =>
+          value.state.messages.map(({ data }) => +data),
+        );
+        assert.deepEqual(feed, pushed.slice(20));
+        assert.deepEqual(inbox.reverse(), pushed.slice(20));
+        const lists = pages.map((page) => page.lists);
+        t.diagnostic(`the feed and the inbox have made ${lists.join(" and ")} requests`);
+        assert.ok(Math.max(...lists) <= maxLists, "too many requests");
       });
     }
 
