@@ -14,6 +14,10 @@ func pageFlags(t *testing.T) []string {
 	testenv.File(t, "the package ws", "../clients/centrifuge/node_modules/ws")
 	return append(secretFlags(t), "--personal-key-prefix", "own:#", "--namespace", `[
 		{"prefix": "room:", "subscribe": "users", "publish": "users", "max_stored": 1000},
+		{"prefix": "public:", "subscribe": "everybody", "max_stored": 1000},
+		{"prefix": "public:liveonly:", "history": "nobody", "resume": "history"},
+		{"prefix": "public:nohistory:", "history": "nobody", "resume": "always"},
+		{"prefix": "public:unstored:", "expire": "0s"},
 		{"prefix": "own:", "personal": true, "max_stored": 1000},
 		{"prefix": "nohistory:", "subscribe": "users", "history": "nobody", "resume": "always", "max_stored": 1000},
 		{"prefix": "noresume:", "subscribe": "users", "resume": "requested", "max_stored": 1000},
@@ -38,6 +42,14 @@ func TestPagesAcknowledgeOnlyWhatListenersGot(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, pageFlags(t)...)
 	runJavaScriptFile(t, packageDir+"/test/browser/receipts.test.js", map[string]any{
+		"nodes": []any{describeNode(n)}, "apiKey": apiKey, "jwtSecret": jwtSecret,
+	})
+}
+
+func TestVisitorsSignInWithoutAGap(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, pageFlags(t)...)
+	runJavaScriptFile(t, packageDir+"/test/browser/visitor.test.js", map[string]any{
 		"nodes": []any{describeNode(n)}, "apiKey": apiKey, "jwtSecret": jwtSecret,
 	})
 }

@@ -38,6 +38,23 @@ func TestSDKHookBeginsAfterAnID(t *testing.T) {
 	})
 }
 
+func TestSDKHookContinuesWhenAVisitorSignsIn(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		s := startSDKSite(t, "--rules", "public:=subscribe:everybody")
+		p := s.open(b.newTab(t), "", "token: async () => window.token", `renderAfter({"public:1": null}, "")`)
+		p.awaitLine("public:1", "live")
+		s.push("public:1", "a")
+		p.awaitLine("public:1", "live a")
+
+		p.evaluate(`window.token = new Promise((resolve) => (window.finish = resolve)); renderAfter({"public:1": null}, "ada")`)
+		p.awaitLine("public:1", "loading a")
+		s.push("public:1", "b")
+		p.evaluate(`finish(fetchToken("user=ada"))`)
+		p.awaitLine("public:1", "live a b")
+		p.expectNoErrors()
+	})
+}
+
 // The browser either keeps the page with its client, or loads the page again from its HTTP cache.
 func TestSDKMissesNothingDuringLoadAndAfterBackButton(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {

@@ -13,8 +13,8 @@ function Comments({ name, after }) {
 let root;
 
 /** Renders a component for each key of an object, whose values are the positions. */
-export function renderAfter(positions) {
+export function renderAfter(positions, user = "ada") {
   root ??= createRoot(document.body.appendChild(document.createElement("div")));
   const lists = Object.entries(positions).map(([name, after]) => createElement(Comments, { key: name, name, after }));
-  root.render(createElement(StrictMode, null, createElement(GopushProvider, { client: window.gopush, user: "ada" }, lists)));
+  root.render(createElement(StrictMode, null, createElement(GopushProvider, { client: window.gopush, user }, lists)));
 }

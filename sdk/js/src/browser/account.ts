@@ -45,6 +45,11 @@ export class Account {
     return this.#user ?? (this.#tokenUser || undefined);
   }
 
+  /** Whether the client is known to be anonymous. With the connect hook, only the app knows. */
+  get isVisitor(): boolean {
+    return (this.#user ?? this.#tokenUser) === "";
+  }
+
   /** Returns the session, and creates it at its first use. It throws if there may be none. */
   openSession(): Session {
     if (this.#scope.error) throw this.#scope.error;
@@ -52,6 +57,7 @@ export class Account {
       const session: Session = (this.#session = createSession(this.#options, (user, key) =>
         this.#checkToken(session, user, key),
       ));
+      session.isForVisitor = this.#user === "";
       this.#tabs.listen((user) => (!user || user === this.user) && this.restart(signedOutError()));
     }
     return this.#session;
@@ -61,7 +67,8 @@ export class Account {
   openConnection(device?: string): Connection {
     const session = this.openSession();
     return (this.#connection ??= new Connection(session, {
-      device,
+      // The node keeps no positions for an anonymous client, and would refuse its subscriptions.
+      device: session.isForVisitor ? undefined : device,
       watchForeground: this.#watchForeground,
       getToken: session.token && (() => this.#fetchToken(session)),
       onOtherUser: () => this.restart(),
@@ -137,7 +144,8 @@ export class Account {
     await Promise.resolve(); // The app's function may use the client, so the connection must exist.
     const token = await session.token!();
     if (session.end) throw session.end;
-    // The SDK stops for null. For an empty string, it would connect anonymously.
+    // The SDK stops for null. For an empty string, it connects anonymously.
+    if (!token && session.isForVisitor) return "";
     const user = token ? readUser(session, token) : undefined;
     if (token && !this.#tokenUser && session.mayNameStaleUser)
       this.#signOutOthers(user || this.#user);

@@ -22,7 +22,7 @@ import {
 import { combineInboxes, type Inboxes } from "./inboxes.js";
 import type { KeyListener } from "./key.js";
 import { closedError, createLive, type Live, type Scope, type State } from "./live.js";
-import type { Message } from "./message.js";
+import { toOffset, type Message } from "./message.js";
 import { loadDeviceName, type Options } from "./options.js";
 import type { Phone } from "./phones.js";
 import { followPresence, type PresenceData } from "./presence.js";
@@ -51,6 +51,14 @@ export interface SubscribeOptions<T = unknown, Info = unknown> {
   onDelete?: (ids?: string[]) => void;
   /** Is called now, and whenever the state of the subscription changes. */
   onState?: (state: State) => void;
+}
+
+/**
+ * @internal The offset up to which a visitor has got the messages of a key. It outlasts the
+ * visitor's session, and is cleared as soon as the subscription works for a user.
+ */
+export interface Visit {
+  offset?: number;
 }
 
 export interface FollowOptions<Data, T = unknown> {
@@ -121,8 +129,9 @@ export class Client {
   lastMessage<T, Info>(
     key: string,
     options: SubscribeOptions<T, Info>,
+    visit?: Visit,
   ): Live<State & { last?: Message<T, Info> }> {
-    return this.#subscription(key, options, true);
+    return this.#subscription(key, options, true, visit);
   }
 
   /** Loads data from your backend, and keeps it up to date with the messages of a key. */
@@ -250,7 +259,8 @@ export class Client {
 
   /**
    * Names the user who is signed in. After a change, all live values forget their data, and nothing
-   * more is sent as the previous user. In React, `GopushProvider` calls this method.
+   * more is sent as the previous user. The user "" is a visitor, who needs no token, and whose
+   * subscriptions continue without a gap after a sign-in. In React, `GopushProvider` calls this method.
    */
   setUser(user: UserID): void {
     this.#account.setUser(user);
@@ -291,10 +301,22 @@ export class Client {
     key: string,
     options: SubscribeOptions<T, Info>,
     keepsLast: boolean,
+    visit: Visit = {},
   ): Live<State> {
-    const cursor = toCursor(options.after);
+    const after = toCursor(options.after);
     let wasLive = false;
     return createLive<State & { last?: Message }>(this.#scope, (set, signal) => {
+      const connection = this.#open();
+      // A device continues at its user's saved position. It must not send the visitor's position,
+      // because the node would count the messages before that as acknowledged.
+      const offset = this.device ? undefined : visit.offset;
+      const cursor = after ?? (offset ? { offset, isOptional: true } : undefined);
+      const noteOffset = (reached: number) => {
+        const mayContinue = this.#account.isVisitor && !connection.storesNothing(key);
+        if (!mayContinue) visit.offset = undefined;
+        else if (reached < Infinity) visit.offset = Math.max(visit.offset ?? 0, reached);
+      };
+
       // After `reconnect`, the subscription starts anew, unless it can continue at its cursor.
       let hasLostPosition = wasLive && !cursor;
       let state: State;
@@ -303,14 +325,16 @@ export class Client {
       const listener: KeyListener = {
         onState(next, hasGap) {
           state = next;
-          report();
           const isLive = state.status === "live";
+          if (isLive) noteOffset(connection.offsetOf(key));
+          report();
           const mayHaveMissed = hasGap || (isLive && hasLostPosition);
           hasLostPosition &&= !isLive;
           wasLive ||= isLive;
           if (mayHaveMissed) options.onGap?.();
         },
         onMessage(message) {
+          noteOffset(toOffset(message.id));
           if (keepsLast) last = message;
           report();
           options.onMessage?.(message as Message<T, Info>);
@@ -322,7 +346,7 @@ export class Client {
           options.onDelete?.(deleted.ids);
         },
       };
-      this.#open().listen(key, listener, signal, cursor);
+      connection.listen(key, listener, signal, cursor);
     });
   }
 

@@ -17,7 +17,8 @@ export async function authorize(
   } catch (error) {
     throw wrapError("token_failed", error);
   }
-  if (!token && options.token) throw new GopushError("unauthorized", `${subject}: no token`);
+  if (!token && options.token && !options.isForVisitor)
+    throw new GopushError("unauthorized", `${subject}: no token`);
   const request: typeof fetch = async (url, init) => {
     if (options.end) throw options.end;
     const headers = { ...init?.headers, ...(token && { Authorization: `Bearer ${token}` }) };

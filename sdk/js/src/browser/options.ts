@@ -12,8 +12,9 @@ export interface Options {
   url: string;
   /**
    * Fetches a connection token from your backend, at first and whenever the token expires. Return
-   * null if the user is signed out. If the function throws, it is called again later. Without this
-   * option, the client is anonymous, or the connect hook identifies it by its cookies.
+   * null if the user is signed out. The client then stops, or connects anonymously after
+   * `setUser("")`. If the function throws, it is called again later. Without this option, the
+   * client is anonymous, or the connect hook identifies it by its cookies.
    */
   token?: () => Promise<string | null | undefined>;
   /** Fetches the token for one key. Return undefined for the keys that need no such token. */

@@ -11,6 +11,8 @@ const pageSize = 100;
 /** The offset after which a listener needs messages. It outlasts the listener's connection. */
 export interface Cursor {
   offset: number;
+  /** Whether the listener gets a gap, instead of failing, if it may not read earlier messages. */
+  isOptional?: boolean;
 }
 
 /** The part of a connection that its resumers use. */
@@ -177,7 +179,7 @@ export class Resumer implements KeyListener {
 
   async #readPage(limit: number): Promise<History> {
     this.#heldMessages = []; // These were stored before the request, so the history has them.
-    const history = { channel: this.#key, since: this.#cursor, limit };
+    const history = { channel: this.#key, since: { offset: this.#cursor.offset }, limit };
     // With this flag, a namespace with `recovery = "cache"` returns only the newest message.
     const command = { history, gopush_resume: true };
     const subject = `history of ${this.#key}`;
@@ -213,6 +215,10 @@ export class Resumer implements KeyListener {
   }
 
   #fail(error: GopushError): void {
+    if (this.#cursor.isOptional) {
+      this.#reportGap();
+      return this.#goLive(0);
+    }
     this.stop();
     this.#report({ status: "failed", error });
   }

@@ -9,6 +9,8 @@ import type { Options } from "./options.js";
 export interface Session extends Options {
   /** The reason why the session has ended, if it has. */
   end?: GopushError;
+  /** Whether the app has named the user "", who needs no token. */
+  isForVisitor?: boolean;
 }
 
 /** Creates a session that passes the user of each token to `check`, which may refuse it. */

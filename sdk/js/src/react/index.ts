@@ -215,15 +215,21 @@ export function useSubscription<T = unknown, Info = unknown>(
   const client = useGopush();
   const latest = useLatest(options);
   const { after } = options;
+  // A sign-in replaces the live value, but the new one continues where the visitor's has stopped.
+  const visit = useMemo(() => ({}), [client, key]);
   const [state] = useLive(
     key,
     (client, key) =>
-      client.lastMessage<T, Info>(key, {
-        after,
-        onMessage: (message) => latest.current.onMessage?.(message),
-        onGap: () => latest.current.onGap?.(),
-        onDelete: (ids) => latest.current.onDelete?.(ids),
-      }),
+      client.lastMessage<T, Info>(
+        key,
+        {
+          after,
+          onMessage: (message) => latest.current.onMessage?.(message),
+          onGap: () => latest.current.onGap?.(),
+          onDelete: (ids) => latest.current.onDelete?.(ids),
+        },
+        visit,
+      ),
     after,
   );
   const publish = useCallback((data: T) => client.publish(key ?? "", data), [client, key]);
