@@ -6,7 +6,7 @@ RUNS  ?= 3
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-app bench-tls bench-pages bench-sdks bench-render peers-deps
+.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-app bench-tls bench-pages bench-room bench-sdks bench-render peers-deps
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
@@ -52,6 +52,12 @@ COMPARE_PAGES = bin/appload -stores pebble -in-flight 16 -servers gopush,mercure
 bench-pages: build bin/mercure bin/appload ## Compare page views, reconnects and broadcasts with Mercure and Nchan, and write the tables (about 3 minutes)
 	$(COMPARE_PAGES) $(or $(ARGS),-table pages) pages:3000:5
 	$(COMPARE_PAGES) $(or $(ARGS),-table pages-h2) pages-h2:3000:5
+
+COMPARE_ROOM = bin/appload -stores pebble -in-flight 16
+
+bench-room: build bin/gopush-release bin/centrifuge bin/appload ## Compare a crowded room with the last release and the Centrifuge library, and write the table; also compare small rooms, private messages and broadcasts with that release (about 4 minutes)
+	$(COMPARE_ROOM) -servers gopush-interval,gopush,gopush=bin/gopush-release,centrifuge,centrifuge-delay,centrifuge-delay-deflate $(or $(ARGS),-table room) room:5000:200
+	$(COMPARE_ROOM) -servers gopush=bin/gopush,gopush=bin/gopush-release -rows 'without receipts|private' room:33:2000 room:130:2000 compare:2000:5
 
 bench-sdks: build bin/sdks bin/python-bench bin/peers ## Compare the SDKs with go-redis, rueidis, ioredis and redis-py, RUNS times each, and write the table (needs "make deps"; about 5 minutes)
 	@sh tools/deps.sh sdk >/dev/null

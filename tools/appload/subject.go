@@ -38,6 +38,10 @@ var works = map[string]work{
 	"gopush-plain": {"gopush, without disk and receipts", inMemory, false, true, true, "HTTP"},
 	"centrifuge":   {"Centrifuge library", inMemory, false, true, true, "HTTP"},
 	"nchan":        {"Nchan", inMemory, false, false, false, "HTTP"},
+
+	"gopush-interval":          {"gopush with `send_interval`", onDisk, true, true, true, "HTTP"},
+	"centrifuge-delay":         {"Centrifuge library with `WriteDelay`", inMemory, false, true, true, "HTTP"},
+	"centrifuge-delay-deflate": {"Centrifuge library with `WriteDelay` and compression", inMemory, false, true, true, "HTTP"},
 }
 
 func serverNames() string { return strings.Join(slices.Sorted(maps.Keys(works)), ", ") }
@@ -46,8 +50,11 @@ func serverNames() string { return strings.Join(slices.Sorted(maps.Keys(works)),
 type subject struct {
 	work
 	name         string
-	node         *node // nil unless the server is gopush
+	node         *node  // nil unless the server is gopush
+	version      string // empty unless the server is another binary of gopush
 	pid          int
+	public       string  // the address for Centrifuge clients; empty if there is none
+	pushURL      string  // a format that turns a key into the URL for pushes; set with "public"
 	idleShare    float64 // the share of a core that the server uses without any work
 	subscribers  []*subscriber
 	resubscribes atomic.Int64
@@ -73,7 +80,7 @@ func (r *rig) startSubject(name string) *subject {
 		r.useNode(s, r.cluster[0])
 	case strings.HasPrefix(kind, "gopush"):
 		r.startVariant(s, binary)
-	case kind == "centrifuge":
+	case strings.HasPrefix(kind, "centrifuge"):
 		r.startCentrifuge(s, r.freeAddress())
 	case kind == "nchan":
 		r.startNchan(s, r.freeAddress())
@@ -93,8 +100,14 @@ func (r *rig) startVariant(s *subject, binary string) {
 	if !s.hasReceipts {
 		settings = regexp.MustCompile(`(?m)^(inbox|wake_after) .*$`).ReplaceAllString(settings, "")
 	}
+	if strings.HasPrefix(s.name, "gopush-interval") {
+		settings = strings.Replace(settings, liveNamespace, fmt.Sprintf("%ssend_interval = %q\n", liveNamespace, roomInterval), 1)
+	}
 
 	n := r.newVariant(binary, settings)
+	if binary != "" {
+		s.version, _, _ = strings.Cut(r.output(r.command(n.binary, "--version")), " go1")
+	}
 	r.startNode(n)
 	r.useNode(s, n)
 }
@@ -102,8 +115,14 @@ func (r *rig) startVariant(s *subject, binary string) {
 // useNode makes the running node n the server of s.
 func (r *rig) useNode(s *subject, n *node) {
 	s.node, s.pid = n, n.pid
-	s.connect = func(s *subscriber) error { return s.connectSDK(n.public) }
-	s.publish = r.httpPublisher("http://" + n.admin + "/v1/push/%s?wake_after=0")
+	r.useCentrifugeProtocol(s, n.public, "http://"+n.admin+"/v1/push/%s?wake_after=0")
+}
+
+// useCentrifugeProtocol sets the addresses of a server that has Centrifuge clients.
+func (r *rig) useCentrifugeProtocol(s *subject, public, pushURL string) {
+	s.public, s.pushURL = public, pushURL
+	s.connect = func(s *subscriber) error { return s.connectSDK(public) }
+	s.publish = r.httpPublisher(pushURL)
 }
 
 // httpPublisher returns a function that posts a message. The format turns its key into a URL.
@@ -137,6 +156,15 @@ func (r *rig) siblingProgram(name string) string {
 func (r *rig) startCentrifuge(s *subject, public string) {
 	cmd := r.command(r.siblingProgram("centrifuge"), "serve", "-addr", public,
 		"-secret", r.jwtSecret, "-history=1000", "-tls-cert=cert.pem", "-tls-key=key.pem")
+	if strings.Contains(s.name, "-delay") {
+		cmd.Args = append(cmd.Args, "-write-delay", roomInterval)
+	}
+	if strings.Contains(s.name, "-deflate") {
+		cmd.Args = append(cmd.Args, "-compression")
+	}
+	if strings.HasPrefix(r.load, "room:") {
+		cmd.Args = append(cmd.Args, "-no-pongs")
+	}
 	out, err := cmd.StdoutPipe()
 	if !r.check(err) {
 		return
@@ -146,8 +174,7 @@ func (r *rig) startCentrifuge(s *subject, public string) {
 	var admin string
 	_, err = fmt.Fscanf(bufio.NewReader(out), "admin %s", &admin)
 	r.check(err)
-	s.connect = func(s *subscriber) error { return s.connectSDK(public) }
-	s.publish = r.httpPublisher("http://" + admin + "/push/%s?expire=3600")
+	r.useCentrifugeProtocol(s, public, "http://"+admin+"/push/%s?expire=3600")
 }
 
 const nchanSettings = `load_module /usr/lib/nginx/modules/ngx_nchan_module.so;

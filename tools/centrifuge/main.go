@@ -42,6 +42,9 @@ func run(args []string) error {
 	flags.StringVar(&c.secret, "secret", "", "secret of the clients' tokens, HS256; without it, clients need none")
 	flags.StringVar(&c.tlsCert, "tls-cert", "", `file with a certificate; with it, clients use TLS, and pushes go to the address that is printed as "admin ADDRESS"`)
 	flags.StringVar(&c.tlsKey, "tls-key", "", "file with the private key of the certificate")
+	flags.DurationVar(&c.writeDelay, "write-delay", 0, "time for which a client's messages are collected into one frame")
+	flags.BoolVar(&c.compresses, "compression", false, "compress WebSocket messages")
+	flags.BoolVar(&c.needsNoPongs, "no-pongs", false, "keep WebSocket clients that do not answer pings")
 	if err := flags.Parse(args[1:]); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"compress/flate"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -31,6 +32,10 @@ type config struct {
 	history int    // number of pushed messages that a key keeps
 	tlsCert string // file with the certificate; without it, clients do not use TLS
 	tlsKey  string // file with the private key
+
+	writeDelay   time.Duration
+	compresses   bool
+	needsNoPongs bool
 }
 
 // writeTimeout is how long a write to a WebSocket may take. The library's default of one second
@@ -48,7 +53,7 @@ func serve(c config) error {
 			return fmt.Errorf("connect to Redis: %w", err)
 		}
 	}
-	access{[]byte(c.secret)}.install(node)
+	access{[]byte(c.secret)}.install(node, c.writeDelay)
 	if err := node.Run(); err != nil {
 		return err
 	}
@@ -101,12 +106,23 @@ func useRedis(node *centrifuge.Node, addr string) error {
 	return nil
 }
 
+// websocket returns the library's settings for WebSocket.
+func (c config) websocket() centrifuge.WebsocketConfig {
+	ws := centrifuge.WebsocketConfig{CheckOrigin: func(*http.Request) bool { return true }, WriteTimeout: writeTimeout}
+	if c.compresses {
+		ws.Compression, ws.CompressionLevel = true, flate.BestSpeed // A node has the same level.
+	}
+	if c.needsNoPongs {
+		ws.PingPongConfig.PongTimeout = -1
+	}
+	return ws
+}
+
 // handler serves the same Centrifuge routes as the public listener of gopush, and a route for
 // pushes.
 func handler(node *centrifuge.Node, c config) http.Handler {
 	mux := http.NewServeMux()
-	anyOrigin := func(*http.Request) bool { return true }
-	mux.Handle("/connection/websocket", centrifuge.NewWebsocketHandler(node, centrifuge.WebsocketConfig{CheckOrigin: anyOrigin, WriteTimeout: writeTimeout}))
+	mux.Handle("/connection/websocket", centrifuge.NewWebsocketHandler(node, c.websocket()))
 	mux.Handle("/connection/http_stream", allowAnyOrigin(centrifuge.NewHTTPStreamHandler(node, centrifuge.HTTPStreamConfig{})))
 	mux.Handle("/connection/sse", allowAnyOrigin(centrifuge.NewSSEHandler(node, centrifuge.SSEConfig{})))
 	mux.Handle("/emulation", allowAnyOrigin(centrifuge.NewEmulationHandler(node, centrifuge.EmulationConfig{})))
@@ -175,8 +191,9 @@ func allowAnyOrigin(h http.Handler) http.Handler {
 // joins and leaves.
 type access struct{ secret []byte }
 
-// install installs the handlers with which node enforces these rules.
-func (a access) install(node *centrifuge.Node) {
+// install installs the handlers with which node enforces these rules. They also give each client
+// the WriteDelay.
+func (a access) install(node *centrifuge.Node, writeDelay time.Duration) {
 	node.OnConnecting(func(_ context.Context, e centrifuge.ConnectEvent) (centrifuge.ConnectReply, error) {
 		c, err := a.checkConnect(e.Token)
 		subs := map[string]centrifuge.SubscribeOptions{}
@@ -184,7 +201,12 @@ func (a access) install(node *centrifuge.Node) {
 			subs[channel] = centrifuge.SubscribeOptions{EnableRecovery: true}
 		}
 		user := &centrifuge.Credentials{UserID: c.User, ExpireAt: c.Expires, Info: c.Info}
-		return centrifuge.ConnectReply{Credentials: user, Subscriptions: subs, ClientSideRefresh: true}, err
+		reply := centrifuge.ConnectReply{Credentials: user, Subscriptions: subs, ClientSideRefresh: true}
+		if writeDelay > 0 {
+			// By default, a frame has at most 16 messages, which would cut the delay short.
+			reply.WriteDelay, reply.MaxMessagesInFrame = writeDelay, -1
+		}
+		return reply, err
 	})
 	node.OnConnect(func(client *centrifuge.Client) {
 		client.OnRefresh(func(e centrifuge.RefreshEvent, done centrifuge.RefreshCallback) {
