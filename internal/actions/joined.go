@@ -53,6 +53,7 @@ func (sv *Service) Joined(s gateway.Session, joins []gateway.Join, report func(S
 		result.Err = sv.complete(s, sub, &result)
 		if result.Err == nil && sub.AcksByCall && sub.Device.Ack != AckManual {
 			result.ReceiptDevice = j.RecordedDevice()
+			s.Subscription(j.Key).AwaitReceipts(j)
 		}
 		if sub.done != nil {
 			sub.done(result.Err)

@@ -68,7 +68,7 @@ type pingedConn struct {
 	renewedAt uint32 // when Session.RenewPositions last saved the positions, in loop.seconds
 }
 
-// pingedSubscription is the state of a subscription with Join.Pongs.
+// pingedSubscription is the state of a subscription with Join.Pongs, or one that awaits receipts.
 type pingedSubscription struct {
 	conn      *pingedConn
 	key       string
@@ -81,6 +81,8 @@ type pingedSubscription struct {
 	// hasOnlyResumed means that the field "sent" is the ID from which the client has resumed. The
 	// client has probably acknowledged that ID on its previous connection.
 	hasOnlyResumed bool
+	// isConfirmedByCall means that the subscription causes no pings; see devices_calls.go.
+	isConfirmedByCall bool
 }
 
 // pingMark says what a future pong acknowledges in one subscription.
@@ -194,7 +196,7 @@ func (sub *pingedSubscription) setSent(id int64) {
 	}
 
 	sub.sent = id
-	if !sub.isChanged {
+	if !sub.isChanged && !sub.isConfirmedByCall {
 		sub.isChanged = true
 		sub.conn.changed = append(sub.conn.changed, sub)
 	}

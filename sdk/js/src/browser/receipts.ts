@@ -101,7 +101,7 @@ export class Receipts {
       // The message comes first, because the node may refuse an offset that no message has had.
       const id = [this.#message, this.#gap].find((offset) => offset > this.#settled);
       if (!id) break;
-      const isSettled = await this.#call(id).then(
+      const isSettled = await this.#call({ id, auto: true }).then(
         () => true,
         (error: GopushError) => !error.temporary,
       );
@@ -110,10 +110,10 @@ export class Receipts {
     this.#isSending = false;
   }
 
-  #call(id?: number): Promise<{ acknowledged: string }> {
+  #call(receipt?: { id: number; auto: true }): Promise<{ acknowledged: string }> {
     // Without a device, the call would mark the messages as read.
     const { key, device } = this.#notice;
-    return this.#connection.rpc("gopush.ack", { key, device, id }, "load");
+    return this.#connection.rpc("gopush.ack", { key, device, ...receipt }, "load");
   }
 }
 

@@ -31,6 +31,7 @@ function openWithKeys(t, prefixes, options = { device: "laptop" }) {
     sockets,
     start: () => (page.client.connection.watch(() => {}), connects()),
     reconnect: () => (page.go("offline"), page.go("online"), connects()),
+    hasReceived: (text) => received.includes(text),
     receives: (text) => until(() => received.includes(text)),
   });
 }
@@ -168,6 +169,29 @@ describe("a key of the token", { concurrency: true }, () => {
     await acknowledges(page, key, await push(key, "last"));
     assert.ok(page.acks.every((ack) => ack.key === key && ack.device === "laptop"));
     page.acks.slice(1).forEach(({ at }, i) => assert.ok(at - page.acks[i].at > 990));
+  });
+
+  test("keeps the receipts of a broadcast away from the store", async (t) => {
+    const page = openWithKeys(t, ["room:"]);
+    const [key] = page.channels;
+    await push(key, "offline");
+    await listen(page, key).reaches("live");
+    await acknowledges(page, key, await push(key, "online"));
+    await page.client.centrifuge.history(key);
+    assert.ok(!page.hasReceived('"unread"'), "the node has counted the unread messages");
+  });
+
+  test("does not bring back the receipts that the backend has removed", async (t) => {
+    const page = openWithKeys(t, ["room:"]);
+    const [key] = page.channels;
+    await listen(page, key).reaches("live");
+    await acknowledges(page, key, await push(key, "before"));
+    await backend.removeReceipts(key, page.user);
+    const sent = page.acks.length;
+    await push(key, "after");
+    await until(() => page.acks.length > sent);
+    await awaitPong(page);
+    assert.deepEqual(await positions(page, key), {});
   });
 
   // The second namespace lets nobody resume, so the node ignores the name of the device.
