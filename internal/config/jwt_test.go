@@ -99,3 +99,13 @@ func TestKeyForJWTsMakesTokensTheDefault(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingSecretFileDoesNotAdviseAnOpenNode(t *testing.T) {
+	t.Parallel()
+	for _, flag := range []string{"--jwt.hmac-secret-file", "--subscription-jwt.hmac-secret-file"} {
+		_, err := config.Load([]string{"--public=:6969", flag, t.TempDir() + "/missing"}, nil)
+		if err == nil || strings.Contains(err.Error(), "public_without_auth") {
+			t.Errorf("with a missing %s, the error is %v; want only that of the file", flag, err)
+		}
+	}
+}

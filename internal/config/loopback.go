@@ -4,7 +4,9 @@ package config
 // key for JWTs expects the tokens to decide who reads what. With "none", any valid token would
 // read every ordinary key through a proxy.
 func (c *Config) defaultAuth() string {
-	if c.HasJWT() && !c.PublicWithoutAuth {
+	// A file that cannot be read counts too, or the refusal would also advise opening the node.
+	hasKey := c.HasJWT() || c.JWTSecretFile != "" || c.SubJWTSecretFile != ""
+	if hasKey && !c.PublicWithoutAuth {
 		return "token"
 	}
 	return "none"
