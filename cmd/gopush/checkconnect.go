@@ -30,8 +30,13 @@ func checkDatabases(ctx context.Context, w io.Writer, cfg *config.Config) error 
 		fmt.Fprintln(w, "The settings are valid, and the store has no server to connect to.")
 	}
 	if cfg.PostgresOutbox {
+		reader := stores.OutboxReader(cfg)
+		if errors.Join(errs...) != nil {
+			// The outbox's line for adopt_store builds on that of the store, so it must wait.
+			reader.Secrets = nil
+		}
 		errs = append(errs, report.check(ctx, "outbox", func(ctx context.Context) ([]store.Finding, error) {
-			return outbox.Probe(ctx, cfg.Postgres(), stores.OutboxReader(cfg))
+			return outbox.Probe(ctx, cfg.Postgres(), reader)
 		}))
 	}
 	return errors.Join(errs...)

@@ -73,6 +73,7 @@ func TestAdoptedCopyDoesNotAdmitStagingToProduction(t *testing.T) {
 	testkit.RunToEnd(t, exec.Command("sh", "-c", script, server.NeedPostgres(t), original.URL(), duplicate.URL()))
 	expectVerdict(t, 0, "store (postgres) works", environment("production", on(duplicate)...)...) // The store has moved.
 
+	expectVerdict(t, 1, "adopt_store =", environment("staging", on(duplicate)...)...)
 	adoption := adoptionIn(expectRefusal(t, "the store has been used with", environment("staging", on(duplicate)...)...))
 	expectPushFromSQL(t, duplicate, testkit.StartNode(t, environment("staging", slices.Concat(on(duplicate), adoption)...)...))
 	expectRefusal(t, "the store has been used with", environment("staging", slices.Concat(on(original), adoption)...)...)
