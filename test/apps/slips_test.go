@@ -262,3 +262,19 @@ func TestWrongURLsOfBackendsSayWhereToPush(t *testing.T) {
 		}
 	}
 }
+
+// A key may have slashes, so a base URL that ends in the route of pushes would store each message
+// in a key that nobody reads.
+func TestBaseURLWithTheRouteOfPushesIsRefused(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--store=memory")
+	for _, path := range []string{"/v1/push/v1/push/k", "/v1/push/v1/push"} {
+		a := testkit.DoHTTP(t, "POST", n.AdminURL(path), `{"messages":[{"key":"k","payload":1}]}`)
+		if a.Status != http.StatusBadRequest || !containsAny(a.Body, "remove it from the SDK's URL") {
+			t.Errorf("POST %s: %d %s, want 400 with the cause", path, a.Status, a.Body)
+		}
+	}
+	for _, key := range []string{"v1/pushes", "v1/orders/7", "api/v1/push"} {
+		n.Push(key, "1", "")
+	}
+}
