@@ -113,7 +113,7 @@ func isChosenHere(name string) bool {
 // such a text.
 func isPlaceholder(secret string) bool {
 	secret = unquote(charset.Trim(secret))
-	return instruction.MatchString(secret) || changeMe.MatchString(secret) || inBrackets.MatchString(secret) || ownSample.MatchString(secret)
+	return instruction.MatchString(secret) || changeMe.MatchString(secret) || inBrackets.MatchString(secret) || knownSample.MatchString(secret)
 }
 
 // A random secret is very unlikely to match one of these patterns.
@@ -124,8 +124,8 @@ var (
 	changeMe = regexp.MustCompile(`(?i)(change|replace)[ _.-]*(me|this|it|(in|for|before)[ _.-]*prod)`)
 	// "<YOUR_JWT_SECRET_HERE>"
 	inBrackets = regexp.MustCompile(`^<[\pL\d_ ,.:/'()-]+>$`)
-	// The secrets in our manual and samples; see TestSecretsOfSamplesAreRefused.
-	ownSample = regexp.MustCompile(`^((JWT_)?SECRET|a long secret|the previous secret)$`)
+	// The secrets in our manual and samples (see TestSecretsOfSamplesAreRefused), and that of jwt.io
+	knownSample = regexp.MustCompile(`^((JWT_)?SECRET|a long secret|the previous secret|a-string-secret-at-least-256-bits-long)$`)
 )
 
 // These patterns match the references that shells, platforms, templates and secret managers

@@ -46,6 +46,7 @@ func TestGuessableSecretsAreRefusedUnlessAllowed(t *testing.T) {
 		causes[fmt.Sprintf(form, "${SOME_LONG_NAME_2}")] = "does not replace"
 		causes[fmt.Sprintf(form, "create the secrets in .env")] = "placeholder"
 	}
+	causes["GOPUSH_JWT_HMAC_SECRET=a-string-secret-at-least-256-bits-long"] = "placeholder"
 	causes["GOPUSH_HOOKS_SECRET=changeme"] = "placeholder"
 	causes["GOPUSH_CLUSTER_SECRET=<the secret of the cluster>"] = "move this text to cluster.old_secret"
 	for variable, cause := range causes {
