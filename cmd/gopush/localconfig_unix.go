@@ -16,6 +16,8 @@ import (
 func checkPrivate(info fs.FileInfo) error {
 	stat := info.Sys().(*syscall.Stat_t)
 	switch {
+	case info.Mode()&fs.ModeSymlink != 0:
+		return errors.New("it is a symbolic link")
 	case !info.Mode().IsRegular():
 		return errors.New("it is not a regular file")
 	case int(stat.Uid) != os.Geteuid():
