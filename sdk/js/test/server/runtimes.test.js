@@ -38,3 +38,8 @@ test("an untrusted certificate is no unknown outcome, and its error has the reme
     message: /NODE_EXTRA_CA_CERTS/,
   });
 });
+
+test("https for a listener without TLS is no unknown outcome", async () => {
+  const gopush = connect({ url: node.admin.replace("http:", "https:"), retryFor: 0 });
+  await assert.rejects(gopush.push("a", 1), { code: "unreachable", message: /does not use TLS/ });
+});
