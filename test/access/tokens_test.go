@@ -149,7 +149,7 @@ func TestTokensGuardHistory(t *testing.T) {
 	}
 	n = n.Restart("--auth", "none")
 	a := testkit.DoHTTP(t, "POST", n.AdminURL("/v1/keys/k/tokens"), "")
-	if a.Status != http.StatusConflict || !strings.Contains(a.Body, "auth = token") {
+	if a.Status != http.StatusConflict || !strings.Contains(a.Body, "--auth token") {
 		t.Errorf("with auth = none a token is registered: %d %s, want 409 and what to set", a.Status, a.Body)
 	}
 }
