@@ -98,15 +98,15 @@ func (c *conn) kind() Kind { return Kind(c.flags >> kindShift) }
 
 // aux holds the state that only a few connections need at a time.
 type aux struct {
-	net         *netConn        // does the I/O if the connection uses the net.Conn engine
-	fragments   *ws.Assembly    // the fragments of a WebSocket message so far
-	catchUp     *catchUp        // list of the subscriptions that are catching up
-	requests    *requestState   // the connection's requests in progress
-	latest      *latestMessages // messages kept back by the policy SlowLatest
-	account     budget.Account  // memory accounting of the connection
-	tls         *tlsconn.Conn   // TLS state with the epoll engine
-	blockedRead *blockedRead    // the current or last blocking read
-	state       any             // see Session.SetState
+	net         *netConn          // does the I/O if the connection uses the net.Conn engine
+	fragments   *ws.Assembly      // the fragments of a WebSocket message so far
+	catchUp     *catchUp          // list of the subscriptions that are catching up
+	requests    *requestState     // the connection's requests in progress
+	deferred    *deferredMessages // messages that wait for room on the link
+	account     budget.Account    // memory accounting of the connection
+	tls         *tlsconn.Conn     // TLS state with the epoll engine
+	blockedRead *blockedRead      // the current or last blocking read
+	state       any               // see Session.SetState
 
 	subscriptions *extraSubscriptions // all subscriptions except the first
 }

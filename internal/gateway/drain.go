@@ -239,6 +239,7 @@ func (dr *drainer) disconnect(l *loop, c *conn, retry time.Duration) {
 		return // The drain goes on counting c until it has been disconnected.
 	}
 	l.g.Stats.Drained.Add(1)
+	l.slow.Flush(l, c)
 	if l.devices.AwaitLastPong(l, c, retry) {
 		return
 	}
@@ -257,6 +258,7 @@ func (dr *drainer) DisconnectAll(l *loop, left chan<- struct{}) {
 			return true
 		}
 		l.visitConns(func(c *conn) int {
+			l.slow.Flush(l, c)
 			l.disconnect(c, Shutdown, 0)
 			return 1
 		}, func() { dr.NotifyIfEmpty(l) })

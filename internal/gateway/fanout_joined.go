@@ -55,7 +55,9 @@ func (fo *fanout) Joined(l *loop, set *subscriberSet, pass *fanoutPass, f *frame
 	if len(all.bytes) == 0 {
 		return f
 	}
-	set.pass.joinedWrites++
+	if set.pass != nil { // Deferred messages outlast the pass.
+		set.pass.joinedWrites++
+	}
 	return all
 }
 

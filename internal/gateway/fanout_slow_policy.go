@@ -1,85 +1,425 @@
 package gateway
 
 import (
-	"maps"
 	"slices"
+	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
 )
 
-// When a client is behind (sender_limits.go), the policy of the key decides what happens to new
-// messages:
+// The policy of a key decides which of its messages a slow client may miss:
 //
-//	close   queue them; above max_pending_bytes or max_pending_messages, close the connection
-//	drop    queue them; above these limits, drop unstored messages
-//	latest  keep only the newest unstored message, outside the queue, until the queue is empty
+//	close   none; above max_pending_bytes or max_pending_messages, the connection is closed
+//	drop    unstored messages
+//	latest  unstored messages but the newest; with recovery = "cache", stored ones but the newest too
 //
-// Stored messages are never dropped. If one does not fit, the connection is closed, or it switches
-// to catch-up if its protocol can resume. It then reads the rest from the store once its pending
-// output has been written, like a client that reconnects.
+// Such skippable messages must not delay or displace other output. So they are written only while
+// the link has room (fanout_slow_link.go), and are otherwise deferred (fanout_slow_deferred.go). A
+// fast client gets a whole burst that way, because the link takes it within maxDeferral. A slow one
+// misses the messages that have waited for longer.
+//
+// Other stored messages are never skipped. If one does not fit into the output queue, the connection
+// is closed, or it switches to catch-up if its protocol can resume. It then reads the rest from the
+// store once its pending output has been written, like a client that reconnects.
 
-// policyOf returns the policy for the key or pattern of the set.
-func (fo *fanout) policyOf(l *loop, set *subscriberSet) namespace.SlowPolicy {
-	return l.g.limits.Load().Namespaces.For(set.channel.Key()).SlowConsumers
+const (
+	// maxDeferral is how long a skippable message waits for room. It leaves a fast link the time to
+	// speed up, and to repair a loss.
+	maxDeferral = 5 * time.Second
+	// shortDeferral replaces maxDeferral on a slow link, and for a message that delays a stored
+	// message or a newer value of its key.
+	shortDeferral = time.Second
+
+	// The kernel has no event for an acknowledgement, so deferred messages poll. The pause is short
+	// at the start of a burst, and long for the clients that stay slow.
+	minDeferredPause = 5 * time.Millisecond
+	maxDeferredPause = 200 * time.Millisecond
+	// pausePerWaiting keeps the search for connections that are due at about a percent of a processor.
+	pausePerWaiting = 2 * time.Microsecond
+)
+
+// slowPolicies is the part of a loop that applies the policies "drop" and "latest". It owns the
+// deferred messages of each connection, aux.deferred.
+type slowPolicies struct {
+	links     map[uint32]*link // by connection index; only for links that have been measured
+	used      []uint16         // by connection index: the bytes of baseWindow that are not free
+	waiting   []waitingConn
+	isPolling bool // a timer or a task will visit the waiting connections
 }
 
-// latestMessages holds unstored messages outside a connection's output queue, at most one per
-// subscriber set.
-type latestMessages struct {
-	bySet map[uint32]latestMessage // the map key is the index of the subscriber set
-	bytes int                      // total size of the messages
+// waitingConn is a connection that has deferred messages, or had them at the last poll.
+type waitingConn struct {
+	id
+	messages *deferredMessages
 }
 
-type latestMessage struct {
-	*message.Message
-	channel *channel.Channel
-	variant variant
+// slowRules says which messages of a subscription may be skipped, besides unstored ones.
+type slowRules struct {
+	keepsNewest bool // the newest message is not skipped
+	skipsStored bool // a stored message may be skipped in favor of a newer stored one
 }
 
-// sizeOfLatest is the approximate overhead of one entry of latestMessages, in bytes.
-const sizeOfLatest = 64
+func (r slowRules) isSkippable(m *message.Message) bool { return r.skipsStored || !m.Stored() }
 
-func (q *latestMessages) size() int { return q.bytes + sizeOfLatest*len(q.bySet) }
-
-// applyPolicy applies the policy p to pass.current[first:] for a connection with pending output.
-// The argument "before" is the message ID up to which c already has all stored messages.
-func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p namespace.SlowPolicy, pass *fanoutPass, f *frames, first int, before int64) {
-	newest := len(pass.current) - 1
-	if p == namespace.SlowLatest {
-		fo.DiscardLatest(l, c, s.ref, true)
+// rulesFor returns the rules for the subscription s of c, whose key or pattern has the policy p.
+func rulesFor(l *loop, c *conn, s *subscription, p *namespace.Policy) slowRules {
+	if p.SlowConsumers != namespace.SlowLatest {
+		return slowRules{}
 	}
 
-	for i := first; i <= newest; i++ {
-		usable := l.views.Usable(l, c, s, pass, f, i)
-		m, b := pass.current[i], usable.frame(i)
-		l.views.SetBase(c, s.ref, nil)
+	// Neither the messages of a pattern's keys nor the parts of a stream replace each other.
+	reader, ok := l.protocolOf(c).(StreamReading)
+	readsStream := ok && reader.WantsControlMessages(Session{l, c})
+	return slowRules{keepsNewest: true, skipsStored: p.Cache && s.kinds&pattern == 0 && !readsStream}
+}
 
-		full := l.sender.ExceedsLimits(l, c, len(b), 1)
-		switch {
-		case full && m.Stored():
-			fo.switchToCatchUp(l, c, s, before, pass.current[i:])
-			return
-		case p == namespace.SlowLatest && !m.Stored() && l.sender.IsBehind(l, c):
-			if i < newest || !fo.keepLatest(l, c, s.ref, f.variant, m) {
-				fo.countDropped(l, c)
-			}
-		case full:
-			fo.countDropped(l, c)
-		default:
-			fo.delivered++
-			l.views.SetBase(c, s.ref, m)
-			l.sender.SendFrames(l, c, b, 1, usable)
+// Intercept applies the policy of the key to pass.current[first:], whose frames are in f. If it
+// returns false, the caller must send these messages to c. The argument "before" is the message ID
+// up to which c already has all stored messages.
+func (sp *slowPolicies) Intercept(l *loop, c *conn, s *subscription, pass *fanoutPass, f *frames, first int, before int64) bool {
+	policy, q := l.subs.Set(s.ref).pass.policy, c.deferredOf(s.ref)
+	if q == nil && policy.SlowConsumers == namespace.SlowClose {
+		return false
+	}
+
+	messages, size := pass.current[first:], len(f.bytes)-f.starts[first]
+	if f.prefix != nil {
+		size += len(messages) * c.numSubscriptions() * sizeOfPosition
+	}
+	l.sender.FlushConn(l, c)
+	if c.isClosing() {
+		return true
+	}
+	isFirstInLine := c.deferred() == nil
+	if isFirstInLine && sp.takeRoom(c, size) {
+		return false
+	}
+
+	rules := rulesFor(l, c, s, policy)
+	if q == nil && !slices.ContainsFunc(messages, rules.isSkippable) {
+		isFull := l.sender.ExceedsLimits(l, c, size, len(messages))
+		if isFull {
+			switchToCatchUp(l, c, s, before, messages)
 		}
-		before = m.ID
+		return isFull
+	}
+
+	now := time.Since(l.start)
+	if isFirstInLine {
+		room := sp.measureRoom(l, c, now)
+		if room >= size || room > 0 && len(messages) == 1 {
+			sp.leaveRoom(c, room-size)
+			return false
+		}
+	}
+
+	if q == nil {
+		q = &deferredQueue{slowRules: rules, ref: s.ref}
+	}
+	s.seen = before
+	sp.startDeferring(l, c, now).push(l, q, deferredPart{pass.lastingCopy(now), first})
+	if !sp.linkOf(c).isSlow(now) {
+		sp.sendWhatFits(l, c, now)
+	}
+	sp.trim(l, c, q, now)
+	l.memory.Update(c)
+	return true
+}
+
+// startDeferring returns the deferred messages of c. If there are none, the caller must add some.
+func (sp *slowPolicies) startDeferring(l *loop, c *conn, now time.Duration) *deferredMessages {
+	if d := c.deferred(); d != nil {
+		return d
+	}
+
+	d := &deferredMessages{bySet: make(map[uint32]*deferredQueue, 1), since: now}
+	c.ensureAux().deferred = d
+	sp.waiting = append(sp.waiting, waitingConn{c.id, d})
+	sp.schedulePoll(l)
+	return d
+}
+
+func (sp *slowPolicies) schedulePoll(l *loop) {
+	if !sp.isPolling && len(sp.waiting) > 0 {
+		sp.isPolling = true
+		l.after(minDeferredPause+time.Duration(len(sp.waiting))*pausePerWaiting, sp.poll)
 	}
 }
 
-// countDropped counts an unstored message that c does not get.
-func (fo *fanout) countDropped(l *loop, c *conn) {
+// poll continues the deferred messages of the connections that are due.
+func (sp *slowPolicies) poll(l *loop) {
+	left := sp.waiting
+	sp.waiting = nil
+	kept := left[:0]
+	l.startTask(func(budget int) (more bool) {
+		now := time.Since(l.start)
+		for ; len(left) > 0 && budget > 0; left = left[1:] {
+			w := left[0]
+			if w.messages.due <= now {
+				c := l.find(w.id)
+				if c == nil || c.deferred() != w.messages {
+					continue
+				}
+				w.messages.due = now + min((now-w.messages.since)/8, maxDeferredPause)
+				sp.Continue(l, c)
+				budget--
+			}
+			kept = append(kept, w)
+		}
+		if len(left) > 0 {
+			return true
+		}
+
+		if len(kept) > 0 {
+			sp.waiting = append(kept, sp.waiting...)
+		}
+		sp.isPolling = false
+		sp.schedulePoll(l)
+		return false
+	})
+}
+
+// Continue sends the deferred messages for which c has room now, and skips those that are too old.
+func (sp *slowPolicies) Continue(l *loop, c *conn) {
+	d := c.deferred()
+	if d == nil {
+		return
+	}
+
+	now := time.Since(l.start)
+	for _, q := range d.turns {
+		sp.trim(l, c, q, now)
+	}
+	sp.sendWhatFits(l, c, now)
+	d.turns = slices.DeleteFunc(d.turns, (*deferredQueue).hasEnded)
+	l.memory.Update(c)
+}
+
+// sendWhatFits sends deferred messages while the link has room. The subscriptions take turns, so
+// that a busy key cannot starve another one.
+func (sp *slowPolicies) sendWhatFits(l *loop, c *conn, now time.Duration) {
+	d := c.deferred()
+	if d == nil {
+		return
+	}
+
+	room, k := sp.measureRoom(l, c, now), sp.linkOf(c)
+	for room > 0 && len(d.bySet) > 0 && !c.isClosing() {
+		q := d.turns[0]
+		d.turns = d.turns[1:]
+		if q.hasEnded() {
+			continue
+		}
+
+		size := sendNext(l, c, q, room)
+		room -= size
+		if !q.hasEnded() {
+			d.turns = append(d.turns, q)
+		}
+
+		// On a slow link, the next measurement would come too late for this ping.
+		if k.isSlow(now) && !c.isClosing() {
+			k.written += uint64(size)
+			k.ping(l, c, now)
+		}
+	}
+	sp.leaveRoom(c, room)
+}
+
+// fate is what happens to a deferred message for which the link has no room.
+type fate uint8
+
+const (
+	waits fate = iota
+	isSkipped
+	isSent
+)
+
+// trim removes the messages that may wait no longer from the front of q.
+func (sp *slowPolicies) trim(l *loop, c *conn, q *deferredQueue, now time.Duration) {
+	k := sp.linkOf(c)
+	// The deferred messages may be as large as the output queue and the socket's buffer together.
+	limit := l.g.limits.Load().MaxPendingBytes + maxWrite
+	for !q.hasEnded() && !c.isClosing() {
+		switch q.fateOfOldest(now, k.isSlow(now), c.deferred().bytes, limit) {
+		case waits:
+			return
+		case isSkipped:
+			k.slowUntil = now + slowPeriod
+			skipOldest(l, c, q)
+		case isSent:
+			sendOldest(l, c, q)
+		}
+	}
+}
+
+// fateOfOldest decides about the oldest message of q. The argument "bytes" is the size of all the
+// connection's deferred messages, and "limit" is the limit on that size.
+func (q *deferredQueue) fateOfOldest(now time.Duration, isSlow bool, bytes, limit int) fate {
+	m := q.oldest()
+
+	// The newest message waits for any length of time. Those of all keys have a limit of their own.
+	isNewest := q.keepsNewest && q.hasOne() && q.isSkippable(m)
+	if isNewest && bytes <= 2*limit {
+		return waits
+	}
+
+	// A stored message that nothing replaces has only waited for the messages before it.
+	isReplaced := q.skipsStored && q.stored > 1
+	if m.Stored() && !isReplaced {
+		return isSent
+	}
+
+	// Slow link | Delays a stored message or a newer value | Patience
+	// no        | no                                       | maxDeferral
+	// no        | yes                                      | shortDeferral
+	// yes       | no                                       | shortDeferral
+	// yes       | yes                                      | none
+	age, delaysOther := now-q.parts[0].at, q.keepsNewest || q.stored > 0
+	switch {
+	case bytes > limit, age > maxDeferral:
+		return isSkipped
+	case isSlow && delaysOther:
+		return isSkipped
+	case isSlow || delaysOther:
+		if age > shortDeferral {
+			return isSkipped
+		}
+	}
+	return waits
+}
+
+// skipOldest skips the oldest message of q.
+func skipOldest(l *loop, c *conn, q *deferredQueue) {
+	m := q.pop(l, c)
 	l.g.Stats.DroppedSlow.Add(1)
 	c.reportFlags |= hasSkipped
+
+	// The position must not pass a stored message until the client has its successor.
+	q.hasSkippedStored = q.hasSkippedStored || m.Stored()
+	if s := l.subs.BySet(c, q.ref); !q.hasSkippedStored {
+		s.seen = max(s.seen, m.ID)
+	}
+}
+
+// sendNext is like sendOldest, but sends the whole oldest pass of q if its joined frames need little
+// more than the given room. Without compression, a link that could carry all messages might never
+// catch up.
+func sendNext(l *loop, c *conn, q *deferredQueue, room int) (size int) {
+	s, set, part := l.subs.BySet(c, q.ref), l.subs.Set(q.ref), q.parts[0]
+	isWhole := part.next == 0 && s.kinds&liveKinds != 0 && q.oldest().ID > s.seen
+	if !part.joins || !isWhole || q.stored > 0 {
+		return sendOldest(l, c, q)
+	}
+	f := l.fanout.Frames(l, part.fanoutPass, c.variantOf(s), set.channel)
+	all := l.fanout.Joined(l, set, part.fanoutPass, f)
+	if all == f || len(all.bytes) > room+slowBaseWindow {
+		return sendOldest(l, c, q)
+	}
+
+	l.sender.SetPosition(c, s, s.seen)
+	for range part.current {
+		s.seen = q.pop(l, c).ID
+	}
+	l.g.Stats.Delivered.Add(int64(len(part.current)))
+	l.sender.SendFrames(l, c, all.bytes, 0, all)
+	l.sender.ClearPosition()
+	return len(all.bytes)
+}
+
+// sendOldest sends the oldest message of q, and returns its size on the wire in bytes. If that is a
+// stored message for which the output queue is too full, the subscription switches to catch-up.
+func sendOldest(l *loop, c *conn, q *deferredQueue) (size int) {
+	s, part := l.subs.BySet(c, q.ref), q.parts[0]
+	m := q.pop(l, c)
+	before := s.seen
+	isWanted := s.kinds&pattern != 0 || s.kinds&liveKinds != 0 && m.ID > before
+	if !isWanted {
+		return 0 // The client has unsubscribed, and only a blocking read has kept it in the set.
+	}
+
+	b, f := encodeDeferred(l, c, s, part, q.hasSkippedStored)
+	// Unstored messages do not count towards the limits on pending output, so that they never take
+	// the place of other messages. The link's window limits them.
+	counted := 0
+	if m.Stored() {
+		counted, q.hasSkippedStored = 1, false
+		l.sender.FlushConn(l, c)
+	}
+	if l.sender.ExceedsLimits(l, c, len(b), counted) {
+		l.views.SetBase(c, s.ref, nil)
+		switchToCatchUp(l, c, s, before, append([]*message.Message{m}, q.popAll(l, c)...))
+		return 0
+	}
+
+	if !q.hasSkippedStored {
+		s.seen = m.ID
+	}
+	l.g.Stats.Delivered.Add(1)
+	l.views.SetBase(c, s.ref, m)
+	l.sender.SetPosition(c, s, before)
+	l.sender.SendFrames(l, c, b, counted, f)
+	l.sender.ClearPosition()
+	if c.isPinged && !c.isClosing() {
+		l.devices.Sent(l, c, s, m)
+	}
+	return len(b)
+}
+
+// encodeDeferred returns the bytes of the part's next message for c, and the shared frames that
+// contain them, if any.
+func encodeDeferred(l *loop, c *conn, s *subscription, part deferredPart, followsSkipped bool) ([]byte, *frames) {
+	m := part.current[part.next]
+	if followsSkipped {
+		// A client reports a gap if Prev is above the ID of the last message that it has.
+		lowered := *m
+		lowered.Prev, m = min(m.Prev, s.seen), &lowered
+	}
+
+	_, isPrefixed := l.g.encodings.at(s.encoding).(Prefixed)
+	if isPrefixed || followsSkipped {
+		before := s.seen
+		s.seen = m.ID // A prefix contains the position.
+		b := l.encoder.AppendFor(l, nil, c, s, m)
+		s.seen = before
+		return b, nil
+	}
+
+	f := l.fanout.Frames(l, part.fanoutPass, c.variantOf(s), l.subs.Set(s.ref).channel)
+	f = l.views.Usable(l, c, s, part.fanoutPass, f, part.next)
+	return f.frame(part.next), f
+}
+
+// Flush sends or skips all deferred messages of c, because the next output must not overtake them.
+func (sp *slowPolicies) Flush(l *loop, c *conn) {
+	d := c.deferred()
+	if d == nil {
+		return
+	}
+
+	now := time.Since(l.start)
+	isSlow := sp.linkOf(c).isSlow(now) || l.sender.IsBehind(l, c)
+	for _, q := range d.turns {
+		for !q.hasEnded() && !c.isClosing() {
+			isNewest := q.keepsNewest && q.hasOne()
+			if isSlow && !isNewest && !q.oldest().Stored() {
+				skipOldest(l, c, q)
+			} else {
+				sendOldest(l, c, q)
+			}
+		}
+	}
+	l.memory.Update(c)
+}
+
+// Leave discards the deferred messages of a subscription of c that has ended. The argument "ref" is
+// the index of its subscriber set.
+func (sp *slowPolicies) Leave(l *loop, c *conn, ref uint32) {
+	if q := c.deferredOf(ref); q != nil {
+		q.popAll(l, c)
+		l.memory.Update(c)
+	}
 }
 
 // frame returns the frame of the ith message.
@@ -90,81 +430,19 @@ func (f *frames) frame(i int) []byte {
 	return f.bytes[f.starts[i]:]
 }
 
-// switchToCatchUp makes the subscription s read from the store, because the first of the given
-// messages does not fit into c's output queue. The catch-up reads all messages after the ID
-// "before". If s subscribes to a pattern, c is closed instead, because the messages of a pattern
-// cannot be read from the store.
-func (fo *fanout) switchToCatchUp(l *loop, c *conn, s *subscription, before int64, messages []*message.Message) {
+// switchToCatchUp makes the subscription s read from the store, because the given messages do not
+// fit into c's output queue. The catch-up reads all messages after the ID "before". If s subscribes
+// to a pattern, c is closed instead, because the messages of a pattern cannot be read from the
+// store.
+func switchToCatchUp(l *loop, c *conn, s *subscription, before int64, messages []*message.Message) {
 	if c.state != open || s.kinds&pattern != 0 {
 		l.close(c, Slow)
 		return
 	}
-	fo.DiscardLatest(l, c, s.ref, true)
 	r := &catchUp{ref: s.ref, position: before}
 	c.ensureAux().addCatchUp(r)
 	s.seen = before
 	l.g.Stats.SwitchedToCatchUp.Add(1)
 	l.catchUp.Buffer(l, c, r, messages)
 	l.memory.Update(c)
-}
-
-// keepLatest keeps m outside c's output queue, as the newest message of the subscriber set with
-// index ref. It returns false if that would exceed the limits on pending output.
-func (fo *fanout) keepLatest(l *loop, c *conn, ref uint32, v variant, m *message.Message) bool {
-	limits, q := l.g.limits.Load(), c.ensureAux().latest
-	if q == nil {
-		q = &latestMessages{bySet: make(map[uint32]latestMessage, 1)}
-		c.aux.latest = q
-	}
-
-	isFull := len(q.bySet) >= limits.MaxPendingMessages || q.bytes+m.Size() > limits.MaxPendingBytes
-	if len(q.bySet) > 0 && isFull {
-		return false
-	}
-
-	q.bySet[ref] = latestMessage{m, l.subs.Set(ref).channel, v}
-	q.bytes += m.Size()
-	l.memory.Update(c)
-	return true
-}
-
-// DiscardLatest discards the message that keepLatest kept for the subscriber set with index ref,
-// because a newer message has arrived or the subscription has ended. If the argument "dropped" is
-// true, the message is counted as dropped.
-func (fo *fanout) DiscardLatest(l *loop, c *conn, ref uint32, dropped bool) {
-	if c.aux == nil || c.aux.latest == nil {
-		return
-	}
-	q := c.aux.latest
-	m, waits := q.bySet[ref]
-	if !waits {
-		return
-	}
-	if dropped {
-		fo.countDropped(l, c)
-	}
-	q.bytes -= m.Size()
-	delete(q.bySet, ref)
-	if len(q.bySet) == 0 {
-		c.aux.latest = nil
-	}
-	l.memory.Update(c)
-}
-
-// SendLatest sends the messages that keepLatest kept. It is called when c's queue has become empty.
-func (fo *fanout) SendLatest(l *loop, c *conn) {
-	if c.aux == nil || c.aux.latest == nil {
-		return
-	}
-	q := c.aux.latest
-	c.aux.latest = nil
-	l.memory.Update(c)
-	var out []byte
-	for _, ref := range slices.Sorted(maps.Keys(q.bySet)) {
-		m := q.bySet[ref]
-		out = l.encoder.AppendMessage(l, out, m.variant, m.channel, m.Message)
-		l.views.SetBase(c, ref, m.Message)
-	}
-	fo.delivered += int64(len(q.bySet))
-	l.sender.Send(l, c, out, len(q.bySet))
 }

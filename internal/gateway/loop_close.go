@@ -257,6 +257,7 @@ func (l *loop) remove(c *conn) {
 	}
 	l.subs.UnsubscribeAll(l, c)
 	l.rosters.Forget(l, c)
+	l.slow.Forget(c)
 	c.tokenCheckAt = 0
 	l.wheel.remove(&l.conns, c)
 	l.memory.Remove(c)

@@ -117,8 +117,8 @@ func (c *conn) memory() (n int) {
 	for r := c.aux.catchUp; r != nil; r = r.next {
 		n += r.size()
 	}
-	if c.aux.latest != nil {
-		n += c.aux.latest.size()
+	if c.aux.deferred != nil {
+		n += c.aux.deferred.size()
 	}
 	if c.aux.requests != nil {
 		n += c.aux.requests.bytes + c.aux.requests.rest.size()
@@ -135,6 +135,17 @@ func (c *conn) memory() (n int) {
 	return n
 }
 
+// sharedMemory returns the bytes that c uses in buffers to which other connections may refer too.
+func (c *conn) sharedMemory() (n int) {
+	if c.out != nil {
+		n = c.out.shared
+	}
+	if d := c.deferred(); d != nil {
+		n += d.bytes
+	}
+	return n
+}
+
 // Update records the current memory use of c. Call it whenever the memory use of c may have
 // changed.
 func (mg *memoryGuard) Update(c *conn) {
@@ -142,8 +153,8 @@ func (mg *memoryGuard) Update(c *conn) {
 	if mg.extra != nil {
 		n += mg.extra[c.index]
 	}
-	if n > 0 && c.out != nil {
-		shared = c.out.shared
+	if n > 0 {
+		shared = c.sharedMemory()
 	}
 	if n == 0 && (c.aux == nil || c.aux.account.Class() == 0) {
 		return

@@ -36,7 +36,14 @@ func (l *loop) NotifyDeleted(ch *channel.Channel, ref uint32, d *message.Deletio
 // sendDeleted sends the notice if the client wants it, and reports whether it did.
 func sendDeleted(l *loop, c *conn, notice []byte) bool {
 	p, ok := l.protocolOf(c).(DeletionNotifying)
-	return ok && sendOrCloseSlow(l, c, p.AppendDeleted(Session{l, c}, nil, notice))
+	if !ok {
+		return false
+	}
+	b := p.AppendDeleted(Session{l, c}, nil, notice)
+	if len(b) > 0 {
+		l.slow.Flush(l, c) // A deleted message must not follow its notice.
+	}
+	return !c.isClosing() && sendOrCloseSlow(l, c, b)
 }
 
 // sendOrCloseSlow sends the encoded notice b unless it is empty, and reports whether it did.

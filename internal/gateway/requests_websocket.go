@@ -105,6 +105,7 @@ func (rq *requests) handleMessage(l *loop, c *conn, msg ws.Message) {
 		rq.closeWebSocket(l, c, echoCode(msg.Code), "", PeerClosed)
 	case ws.Pong:
 		rq.noteControlFrame(l, c)
+		l.slow.HandlePong(c, msg.Payload)
 	case ws.Ping:
 		rq.noteControlFrame(l, c)
 		l.sender.Send(l, c, ws.AppendFrame(nil, ws.Pong, false, msg.Payload), 1)

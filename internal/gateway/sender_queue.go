@@ -260,7 +260,7 @@ func (sn *sender) HandleWritten(l *loop, c *conn, n int, err error) {
 		return
 	}
 
-	l.fanout.SendLatest(l, c)
+	l.slow.Continue(l, c)
 	switch {
 	case c.state == flushing:
 		l.linger(c)

@@ -439,7 +439,7 @@ func (ss *subscriptions) enterSet(c *conn, ch *channel.Channel, ref uint32) {
 
 // leaveSet removes c from the subscriber set with index ref.
 func (ss *subscriptions) leaveSet(l *loop, c *conn, ref uint32) {
-	l.fanout.DiscardLatest(l, c, ref, false)
+	l.slow.Leave(l, c, ref)
 	l.views.Leave(l, c, ref)
 	if r := c.catchUpOf(ref); r != nil {
 		c.aux.removeCatchUp(r)

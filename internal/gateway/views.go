@@ -193,7 +193,7 @@ func (v *view) accepts(m *message.Message) bool {
 // Position returns the message ID up to which all messages of the subscription s have been queued
 // or are not meant for c.
 func (vs *views) Position(c *conn, s *subscription) int64 {
-	if w := vs.Of(c, s); w != nil && c.catchUpOf(s.ref) == nil {
+	if w := vs.Of(c, s); w != nil && c.isLive(s.ref) {
 		return max(s.seen, w.view.passed)
 	}
 	return s.seen

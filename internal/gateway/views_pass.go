@@ -121,7 +121,7 @@ func (vs *views) deliverNext(l *loop, set *subscriberSet, at *viewCursor) bool {
 	}
 	at.nextIndex = index + 1
 	c := l.conns.At(index)
-	isLive := func() bool { return !c.isClosing() && c.catchUpOf(v.ref) == nil }
+	isLive := func() bool { return !c.isClosing() && c.isLive(v.ref) }
 	s := l.subs.BySet(c, v.ref)
 	if isLive() {
 		// If the subscriber must switch to catch-up, it need not read the filtered messages again.

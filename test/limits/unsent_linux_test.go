@@ -49,7 +49,7 @@ func sendQueues(t *testing.T, listener string) (sum int64) {
 
 func TestStalledClientHoldsLittleKernelMemory(t *testing.T) {
 	testenv.Slow(t)
-	testkit.ForEachEngine(t, []string{"--slow-consumers", "=drop"}, func(t *testing.T, n *testkit.Node) {
+	testkit.ForEachEngine(t, []string{"--max-pending-bytes", "16MiB"}, func(t *testing.T, n *testkit.Node) {
 		n.Subscribe("k")
 		for range 80 {
 			n.Push("k", strings.Repeat("x", 100_000), "?expire=0")
