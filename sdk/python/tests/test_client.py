@@ -58,6 +58,7 @@ BAD_CALLS = {
     "key must be a string": lambda g: g.sign_key_token(42, None),
     "channels must be a list": lambda g: g.sign_token(42, channels="news"),
     "expires_in must be above 0": lambda g: g.sign_token(42, expires_in=0),
+    "looks like a Unix time": lambda g: g.sign_token(42, expires_in=1_800_000_000),
 }
 
 

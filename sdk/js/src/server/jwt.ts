@@ -22,6 +22,12 @@ export async function signToken(secret: string, user: string, options: TokenOpti
   if (!(Number.isFinite(expiresIn) && expiresIn > 0)) {
     throw new TypeError("gopush: expiresIn must be a number of seconds above 0");
   }
+  // The node refuses the same range in its durations. Such a token would be valid for decades.
+  if (expiresIn >= 1.6e9 && expiresIn < 1.99e9) {
+    throw new TypeError(
+      `gopush: expiresIn counts seconds from now, but ${expiresIn} looks like a Unix time`,
+    );
+  }
   const isAllowValid = channel && Array.isArray(allow) && allow.every((name) => name === "pub");
   if (allow !== undefined && !isAllowValid) {
     throw new TypeError('gopush: allow must be ["pub"] or [], and needs the option channel');

@@ -117,6 +117,11 @@ class BaseClient(Generic[AnyTransport]):
         lifetime = check.whole_seconds("expires_in", expires_in)
         if lifetime == 0:
             raise ValueError("expires_in must be above 0")
+        # The node refuses the same range in its durations. Such a token would be valid for decades.
+        if 1.6e9 <= lifetime < 1.99e9:
+            raise ValueError(
+                f"expires_in counts seconds from now, but {lifetime} looks like a Unix time"
+            )
         subject = "" if user == "" else check.user(user)
         now = int(time.time())
         payload = self._session.encode(
