@@ -96,6 +96,8 @@ func refusalDetail(err error) string {
 		{auth.ErrKind, records.TokenWrongKind},
 		{auth.ErrOtherKey, records.TokenOtherKey},
 		{auth.ErrOtherUser, records.TokenOtherUser},
+		{auth.ErrNoUser, records.TokenNoUser},
+		{auth.ErrAnonymousJWT, records.TokenNoUser},
 		{auth.ErrOtherOwner, records.OtherOwner},
 		{auth.ErrKeySet, records.KeySetUnavailable},
 		{auth.ErrNotAllowed, records.NotAllowed},

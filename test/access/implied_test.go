@@ -76,8 +76,11 @@ func TestJWTWithItsUserInAnotherClaimGetsItsCause(t *testing.T) {
 			t.Run(name+" "+key, func(t *testing.T) {
 				t.Parallel()
 				n := testkit.StartNode(t, flags...)
+				escaped := strings.Replace(key, "#", "%23", 1)
+				id := n.PushID(escaped, "1", "")
 				subscribe(n)
 				n.AwaitLog("the JWT has no user; if another claim than sub has the user, set jwt.user_claim")
+				n.ExpectWhy(key, id, "waiting", "its token had no user", "jwt.user_claim")
 			})
 		}
 	}

@@ -37,6 +37,9 @@ var (
 // UserClaimAdvice is the advice for a JWT that has no user.
 const UserClaimAdvice = "if another claim than sub has the user, set jwt.user_claim"
 
+// ErrAnonymousJWT is a further cause of a refusal: the client's JWT is valid, but has no user.
+var ErrAnonymousJWT = errors.New("the key is for users, but the JWT has no user; " + UserClaimAdvice)
+
 // ErrNotAllowed means that the key is closed to the client, whatever token for the key it sends.
 var ErrNotAllowed = withDetail(message.ErrToken, "the key's namespace or the setting rules does not allow it")
 

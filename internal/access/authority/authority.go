@@ -105,7 +105,7 @@ func (a *Authority) Refusal(r grant.Request, v auth.Verdict) error {
 	hasAnonymousJWT := (r.Signer != 0 || r.Credential.Signer != 0) && r.EntitledUser() == ""
 	needsUser := access.ReservedFor(r.Key) != nil || access.Class(queryOf(&r, auth.Subscribe)) == namespace.Users
 	if hasAnonymousJWT && needsUser {
-		return fmt.Errorf("%w: the key is for users, but the JWT has no user; %s", err, auth.UserClaimAdvice)
+		return fmt.Errorf("%w: %w", err, auth.ErrAnonymousJWT)
 	}
 	return err
 }

@@ -50,6 +50,7 @@ var causes = map[string]cause{
 	records.TokenWrongKind:     refusalCause("its token was of the wrong kind", "Use a token with the claim channel to subscribe, and a token without that claim to connect."),
 	records.TokenOtherKey:      refusalCause("its token was for another key", "Put this key into the claim channel of the token."),
 	records.TokenOtherUser:     refusalCause("its token was for another user", "Give the tokens of one connection the same claim sub."),
+	records.TokenNoUser:        refusalCause("its token had no user", "Put the user's ID into the claim sub, or set jwt.user_claim to the claim that has it."),
 	records.TokenWithdrawn:     refusalCause("its token was signed with a key that has been withdrawn", adviceNewToken),
 	records.KeySetUnavailable:  refusalCause("the keys of the identity provider were not available", `Run "gopush top" to see the cause, and check jwt.jwks_url.`),
 	records.NamespaceRefused:   refusalCause("the key's namespace did not allow the subscription", "Check the setting subscribe of the key's namespace, and whether the client has the user or token that it requires."),

@@ -14,7 +14,7 @@ var (
 		"draining", "busy", "shutdown", "http_timeout", "command_timeout", "lingered", TokenMissing, TokenExpired, NotAllowed,
 		TokenMalformed, TokenNoKey, TokenSignature, TokenAudience, TokenIssuer, TokenTooEarly, TokenWrongKind, TokenOtherKey, TokenOtherUser, TokenWithdrawn,
 		KeySetUnavailable, NamespaceRefused, UserRevoked, BackendRefused, BackendFailed, Disconnected, "max_connections_per_user", "missed_message",
-		OtherOwner, OtherKeyRefused,
+		OtherOwner, OtherKeyRefused, TokenNoUser,
 	}
 )
 

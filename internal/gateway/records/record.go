@@ -161,6 +161,7 @@ const (
 	TokenWrongKind    = "token_wrong_kind"
 	TokenOtherKey     = "token_other_key"
 	TokenOtherUser    = "token_other_user"
+	TokenNoUser       = "token_no_user"
 	TokenWithdrawn    = "token_withdrawn" // the signing key was withdrawn
 	KeySetUnavailable = "key_set_unavailable"
 
