@@ -46,6 +46,7 @@
 //	ItemAppender    can commit items together with messages     the items are written first
 //	StreamScanner   decodes its messages from a local disk      Range is used
 //	SyncDeferrer    syncs a local disk for each commit          each command of a pipeline waits
+//	LagSkipper      blocks while it counts a group's lag        GroupsOf is used
 //
 // # Errors
 //

@@ -77,6 +77,33 @@ type Groups interface {
 	Consumers(ctx context.Context, key, group string) ([]message.Consumer, error)
 }
 
+// LagSkipper is implemented by a store that serves nobody else while it counts the lag of a group.
+type LagSkipper interface {
+	// GroupsWithoutLag is like GroupsOf, but each Lag is -1.
+	GroupsWithoutLag(ctx context.Context, key string) ([]message.Group, error)
+}
+
+// PeekGroups is like s.GroupsOf for callers that can do without the lags, which may then be -1.
+func PeekGroups(ctx context.Context, s Groups, key string) ([]message.Group, error) {
+	if skipper, ok := s.(LagSkipper); ok {
+		return skipper.GroupsWithoutLag(ctx, key)
+	}
+	return s.GroupsOf(ctx, key)
+}
+
+// estimateLag returns the lag of g. If that is unknown, the result may be too high.
+func (i *Info) estimateLag(g *message.Group) int {
+	switch {
+	case g.Lag >= 0:
+		return int(g.Lag)
+	case g.Last >= i.Last:
+		return 0
+	case g.Read >= 0:
+		return min(int(i.Added-g.Read), i.Length)
+	}
+	return i.Length
+}
+
 // IsFarBehind reports whether the key is long, and g has probably got less than half of its
 // messages. The lag of g is then found sooner by subtracting the messages up to its position from
 // i.Length than by counting the messages after its position.

@@ -106,7 +106,7 @@ func hasBacklogAbove(ctx context.Context, b Backend, key string, n int) (bool, e
 	if err != nil || info.Length <= n {
 		return false, err
 	}
-	groups, err := b.GroupsOf(ctx, key)
+	groups, err := PeekGroups(ctx, b, key)
 	if err != nil {
 		return false, err
 	}
@@ -115,7 +115,7 @@ func hasBacklogAbove(ctx context.Context, b Backend, key string, n int) (bool, e
 		if !IsSharedGroup(g.Name) {
 			continue
 		}
-		if int(g.Lag)+g.Pending > n {
+		if info.estimateLag(&g)+g.Pending > n {
 			return true, nil
 		}
 		if g.Pending == 0 {

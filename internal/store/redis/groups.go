@@ -142,7 +142,21 @@ func (s *groupStore) DestroyGroup(ctx context.Context, key, group string) (bool,
 
 // GroupsOf implements store.Groups.
 func (s *groupStore) GroupsOf(ctx context.Context, key string) ([]message.Group, error) {
-	values, err := s.runGroup(ctx, groupsOfScript, "list", key, "", strconv.Itoa(store.MaxCounted))
+	return s.listGroups(ctx, key, strconv.Itoa(store.MaxCounted))
+}
+
+// GroupsWithoutLag implements store.LagSkipper.
+func (s *groupStore) GroupsWithoutLag(ctx context.Context, key string) ([]message.Group, error) {
+	groups, err := s.listGroups(ctx, key, "")
+	for i := range groups {
+		groups[i].Lag = -1
+	}
+	return groups, err
+}
+
+// listGroups runs groupsof.lua, which explains the argument maxCounted.
+func (s *groupStore) listGroups(ctx context.Context, key, maxCounted string) ([]message.Group, error) {
+	values, err := s.runGroup(ctx, groupsOfScript, "list", key, "", maxCounted)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,8 @@
 -- Lists the groups of a key.
 --
 -- KEYS: as in record.lua.
--- ARGV: now, since, a group (which is ignored), and store.MaxCounted.
+-- ARGV: now, since, a group (which is ignored), and store.MaxCounted. If the last one is empty, the
+-- script reads no messages, and the reply lists no stream IDs.
 -- Reply: NOKEY if the key does not exist. Otherwise OK, followed by:
 --   - the key's last message ID, the reply of XINFO GROUPS, and the contents of G
 --   - the number of messages, including expired ones
@@ -26,6 +27,7 @@ load()
 if not rec or not rec.exists then return { 'NOKEY' } end
 if rec.groups == 0 then return { 'OK', rec.last, {}, {}, 0, '-1', {}, {} } end
 local groups, length, behind = call('HGETALL', G), call('XLEN', S), nil
+if ARGV[4] == '' then return { 'OK', rec.last, call('XINFO', 'GROUPS', S), groups, length, '-1', {}, {} } end
 
 if length > tonumber(ARGV[4]) then
   local first = mid(call('XRANGE', S, '-', '+', 'COUNT', 1)[1][1])
