@@ -141,7 +141,7 @@ func (t *translation) reportUnknown(other *translation) {
 		"If you need one, rename it and run the command again.", t.version, other.version), ofOther...)
 	t.note(fmt.Sprintf("Unknown to the open-source Centrifugo %s, which ignores it. Check the spelling. "+
 		"If your edition or version restricts clients with it, gopush does not enforce that restriction.",
-		map[int]string{5: "5", 6: "6.9"}[t.version]),
+		map[int]string{5: "5", 6: "6.10"}[t.version]),
 		slices.DeleteFunc(t.unread(), func(name string) bool { return slices.Contains(ofOther, name) })...)
 }
 

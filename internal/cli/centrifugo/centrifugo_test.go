@@ -226,6 +226,19 @@ func TestTranslatedOptionsAreNotCalledUnused(t *testing.T) {
 	}
 }
 
+// recoverable holds the options of channels whose clients recover five publications.
+const recoverable = "channel.without_namespace: {force_recovery: true, history_size: 5, history_ttl: 1m}"
+
+func TestReadLimitsOfANamespaceAreKnown(t *testing.T) {
+	t.Parallel()
+	const recovery, history = "channel.without_namespace.recovery_max_publication_limit", "channel.without_namespace.history_max_publication_limit"
+	result := importText(t, "client.recovery_max_publication_limit: 1\n"+recovery+": 5\n"+history+": 5\n"+recoverable)
+	noted := names(result.Notes)
+	if len(result.Failures) > 0 || !slices.Contains(noted, history) || strings.Contains(fmt.Sprint(result.Notes), "Unknown") {
+		t.Errorf("got the failures %v and the notes %v, want only notes about the limits", result.Failures, result.Notes)
+	}
+}
+
 func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 	t.Parallel()
 	// The first option of each case is the one that the failure must name.
@@ -251,6 +264,8 @@ func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 		"channel_user_separator: ;\nallow_user_limited_channels: true",
 		"channel.publication_data_format: json_object\nclient.insecure: true",
 		"client_recovery_max_publication_limit: 1\nforce_recovery: true\nhistory_size: 5\nhistory_ttl: 1m",
+		"channel.without_namespace.recovery_max_publication_limit: 1\n" + recoverable,
+		"client.recovery_max_publication_limit: 1\nchannel.without_namespace.recovery_max_publication_limit: 0\n" + recoverable,
 		"proxy_subscribe_endpoint: grpc://backend:10000\nproxy_subscribe: true",
 		"proxy_publish: true",
 		"connect_proxy_name: missing\ngranular_proxy_mode: true",

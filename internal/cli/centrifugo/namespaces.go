@@ -233,14 +233,22 @@ func (c channelOptions) translateHistory() {
 	}
 	c.advise("gopush sends the newest message only to a client that asks for it. Pass an empty since to the SDK's subscription.", c.section+"auto_cache_recover")
 	c.advise(keptPositions, c.paths("history_meta_ttl force_positioning allow_positioning")...)
+	c.advise(repliesLimitedBySize, c.paths("history_max_publication_limit recovery_max_publication_limit")...)
 }
+
+const repliesLimitedBySize = "gopush limits a reply by its size, with max_pending_bytes, and not by the number of publications. " +
+	"Clients that read the history should send a limit."
 
 const keptPositions = "gopush keeps the position of every channel and detects gaps by itself. Nothing to do."
 
 // checkReadLimits reports the limits of Centrifugo on the publications in one reply, where a
 // history of the given size exceeds them. The argument "class" says who may read the history.
 func (c channelOptions) checkReadLimits(size int64, class string, canRecover bool) {
-	const byDefault, recovery = 300, "client.recovery_max_publication_limit"
+	const byDefault = 300
+	recovery := c.section + "recovery_max_publication_limit"
+	if c.number(recovery) == 0 {
+		recovery = "client.recovery_max_publication_limit"
+	}
 	limit, cacheMode := cmp.Or(c.number(recovery), byDefault), c.text(c.section+"force_recovery_mode") == "cache"
 	switch {
 	case limit > 0 && limit < min(size, byDefault) && canRecover && !cacheMode && class != "everybody" && class != "subscribers":

@@ -23,10 +23,7 @@ var unsupported = []struct{ paths, advice string }{
 	{"log.file pid_file", "gopush logs to standard error and writes no such file. Leave this to your service manager."},
 	{"channel.history_meta_ttl client.channel_position_*", keptPositions},
 	{"channel.publication_data_format*", "No open namespace uses this format, so it is left out. Nothing to do."},
-	{
-		"client.history_max_publication_limit client.recovery_max_publication_limit",
-		"gopush limits a reply by its size, with max_pending_bytes, and not by the number of publications. Clients that read the history should send a limit.",
-	},
+	{"client.history_max_publication_limit client.recovery_max_publication_limit", repliesLimitedBySize},
 	{"client.connect_include_server_time", "gopush does not send its time to clients. Send it in the data of the connect hook."},
 	{
 		"websocket.compression* websocket.decompressed_message_size_limit",
