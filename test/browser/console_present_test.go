@@ -21,6 +21,7 @@ func TestConsoleShowsThePresent(t *testing.T) {
 		"reader":         consoleLeavesReaderAlone,
 		"lists":          consoleDatesLists,
 		"hidden":         consoleRestsWhileHidden,
+		"pauses":         consolePausesInProportion,
 		"blanks":         consoleKeepsBlanks,
 		"causes":         consoleNamesCauseOfRemoval,
 		"gap":            consoleShowsGap,
@@ -225,6 +226,21 @@ func consoleRestsWhileHidden(t *testing.T, b *browser) {
 		p.expectValue(`pauses.at(-1) >= 9000`, strconv.FormatBool(screen == "key/crowd"))
 		p.navigate("about:blank")
 	}
+}
+
+// The page of a work queue spares the store, which counts the backlog for each update. But a slow
+// update, which may only have waited for a missing node, does not stop a page for minutes.
+func consolePausesInProportion(t *testing.T, b *browser) {
+	n := testkit.StartNode(t)
+	n.AskRedis("XGROUP", "CREATE", "jobs", "workers", "0", "MKSTREAM")
+	n.PushBatch("jobs", 1000)
+	n.PushBatch("jobs", 1)
+	p := b.openHastyConsole(t, n.AdminURL("/#/key/jobs"))
+
+	// Each reading of the clock advances it, so that an update seems to take five seconds.
+	p.evaluate(`{ let clock = 0; performance.now = () => clock += 5000 }`)
+	p.awaitUpdate()
+	p.expectValue(`pauses.at(-1)`, "60000")
 }
 
 // Keys and users that differ only in blanks look different, and the console never confuses them.

@@ -7,8 +7,9 @@ import {now, when} from "./words.js";
 
 const usualPause = 5000; // ms between two updates
 
-// After a costly update, the screen waits this many times as long as the update took, so that it keeps the node busy for at most 1 % of the time.
+// After a costly update, the screen waits this many times as long as the update took, so that it keeps the node busy for about 1 % of the time.
 const costlyPause = 100;
+const longestPause = 60_000; // ms; a slow update may only have waited for a missing node
 
 /** Returns the time of a screen's data, with a button that reads it again. */
 export const asOf = (time, refresh) => h("span", {class: "as-of"}, h("span", {}, `as of ${when(time)}`), h("button", {type: "button", class: "quiet", onclick: () => refresh()}, "Refresh"));
@@ -31,7 +32,7 @@ export async function follow({read, changed, isCostly = () => false, signal}) {
   const live = await timedRead();
   let timer, isDue = false, isReading = false, wasLost = false;
 
-  const plan = () => { timer = setTimeout(update, Math.max(usualPause, isCostly(live.data) ? live.took * costlyPause : 0)); };
+  const plan = () => { timer = setTimeout(update, Math.max(usualPause, isCostly(live.data) ? Math.min(live.took * costlyPause, longestPause) : 0)); };
   const sayBehind = cause => {
     if (!signal.aborted) refill($("behind"), cause && `This page shows the data of ${when(live.readAt)}, because ${cause}.`);
   };

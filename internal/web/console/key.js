@@ -16,6 +16,7 @@ const shownMessages = 50;
 const shownMembers = 50;
 const shownReceipts = 50;
 const shownConnections = 100;
+const longBacklog = 1000;
 const shownRows = 10; // A longer table or list has a button that shows the rest.
 
 // Words for the outcomes of docs/reference/http.md, and whether they mean "look here".
@@ -47,8 +48,9 @@ export async function key({name, query, signal, show, redraw}) {
     if (!chosen && newest.items.length) tell(newest.items[0].id);
     redraw();
   };
-  // The node examines each connection and each position of the key, up to 10,000.
-  const live = await follow({read, changed, isCostly: ({past, receipts}) => Boolean(past.more || receipts.next), signal});
+  // The node examines each connection and each position of the key, up to 10,000. The store counts the backlog of each group.
+  const isCostly = ({past, receipts, groups, info}) => Boolean(past.more || receipts.next || groups.items?.length && info.stored > longBacklog);
+  const live = await follow({read, changed, isCostly, signal});
   const lists = keptLists(live, redraw);
 
   const tell = async id => {
