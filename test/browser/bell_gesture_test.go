@@ -194,6 +194,18 @@ func TestBellTakesDeliberateClicksAtOnePlace(t *testing.T) {
 	})
 }
 
+// Android counts two quick taps as a double tap even if they are 100 pixels apart.
+func TestBellTakesQuickTapsOnNeighbouringRows(t *testing.T) {
+	forEachBell(t, func(p bellPage) {
+		p.find(".gopush-bell").click(1)
+		p.awaitRows("*c *b *a")
+		first, second := p.find("li:nth-child(1) .gopush-link"), p.find("li:nth-child(2) .gopush-link")
+		first.click(1)
+		second.click(2)
+		p.awaitRows("c b *a")
+	})
+}
+
 func TestBellIgnoresAClickOnARowThatHasJustMoved(t *testing.T) {
 	forEachBell(t, func(p bellPage) {
 		p.find(".gopush-bell").click(1)

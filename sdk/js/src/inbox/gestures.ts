@@ -30,9 +30,9 @@ export function ignoreRepeats({ nativeEvent: first }: MouseEvent): void {
     if (pointerType === undefined) return; // A label passes the first click on to its field.
     // Safari does not count taps. A user who keeps clicking means more than one action.
     const mayRepeat = click.detail > (pointerType === "mouse" ? 1 : 0);
-    const isSoon = performance.now() < until && distance(click, first) <= radius;
-    const isRepeat = click.detail === 2 || (mayRepeat && isSoon);
-    if (!isRepeat) return listeners.abort();
+    const isRepeat = click.detail === 2 || (mayRepeat && performance.now() < until);
+    // Android also counts a quick tap on the next row as the second tap of a double tap.
+    if (!isRepeat || distance(click, first) > radius) return listeners.abort();
     click.preventDefault();
     click.stopImmediatePropagation();
   }
