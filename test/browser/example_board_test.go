@@ -195,6 +195,21 @@ func TestBoardExampleKeepsTypedText(t *testing.T) {
 	})
 }
 
+func TestBoardExampleCountsTheCheersOfAUserWhoKeepsClicking(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t))
+		p := b.browse(t, "http://"+addr)
+		p.signInToBoard("Ada")
+		p.moveTo("Cheer")
+		cheer := p.spotOf(`document.querySelector("#counter button")`)
+		cheer.doubleClick()
+		for range 3 {
+			cheer.click(3)
+		}
+		p.awaitList("#cheers", "4")
+	})
+}
+
 func TestBoardExampleActsOnlyAsTheUserInItsHeader(t *testing.T) {
 	inFirstBrowser(t, func(t *testing.T, b *browser) {
 		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t))

@@ -4,10 +4,10 @@
 const board = /** @type {HTMLElement & {refresh?(): void}} */ (document.getElementById("board"));
 const problem = /** @type {HTMLElement} */ (document.getElementById("problem"));
 
-// The second click of a double click would send a form again.
+// The second click of a double click would send a form again. Further clicks are meant.
 board.addEventListener("click", (event) => {
   const button = /** @type {Element} */ (event.target).closest("button");
-  if (button && event.detail > 1) event.preventDefault();
+  if (button && event.detail === 2) event.preventDefault();
 });
 
 board.addEventListener("submit", async (event) => {
