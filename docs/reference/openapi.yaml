@@ -612,6 +612,8 @@ paths:
       operationId: testPhones
       tags: [users]
       summary: Send a test notification to each phone of a user, and wait for the answers
+      parameters:
+        - $ref: "#/components/parameters/reason"
       responses:
         "200":
           description: Success

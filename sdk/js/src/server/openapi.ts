@@ -2868,7 +2868,10 @@ export interface operations {
     };
     testPhones: {
         parameters: {
-            query?: never;
+            query?: {
+                /** @description A text of up to 1,000 bytes for the audit log */
+                reason?: components["parameters"]["reason"];
+            };
             header?: never;
             path: {
                 /** @description The ID of the user */
