@@ -113,7 +113,7 @@ func (m *room) measureTurn(s *subject, key string) {
 	comments := m.publish(s, key, began)
 	pushTime := time.Since(began)
 	latencies := stopReading(comments)
-	m.awaitRestOf(s.pid)
+	m.await(s.name+" to finish its writes", func() bool { return isResting(s.pid) })
 	used := cpuTime(s.pid) - cpuAtStart
 	stopRecording()
 

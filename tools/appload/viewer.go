@@ -115,6 +115,11 @@ type transcript struct {
 
 // add checks the comments in a frame, and passes the number of each to onComment.
 func (t *transcript) add(frame []byte, onComment func(number int)) error {
+	// On a busy machine, the Centrifuge library ends subscriptions whose position it doubts.
+	if bytes.Contains(frame, []byte(`"unsubscribe":`)) {
+		return fmt.Errorf("the server has ended the subscription: %.200s", frame)
+	}
+
 	for {
 		_, rest, isFound := bytes.Cut(frame, []byte(`"number":`))
 		if !isFound {
