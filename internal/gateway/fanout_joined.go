@@ -24,10 +24,12 @@ type Joinable interface {
 // joined marks the variant of joined frames.
 const joined variant = 1 << kindShift
 
-// A compression costs as much CPU time as a few writes, so enough subscribers must share it. With a
-// send_interval, the saved writes pay for it.
+// A compression costs as much CPU time as ten writes, and more for each message. The shorter writes
+// make up for that only if the pass has enough subscribers and deliveries. With a send_interval, the
+// saved writes pay for it.
 const (
 	minJoiningAudience             = 128
+	minJoiningDeliveries           = 2000
 	minJoiningAudienceWithInterval = 8
 )
 
@@ -37,7 +39,8 @@ func (fo *fanout) paysToJoin(l *loop, set *subscriberSet, pass *fanoutPass, audi
 	if len(pass.current) < 2 || audience < minJoiningAudienceWithInterval {
 		return false
 	}
-	return audience >= minJoiningAudience || fo.sendIntervalOf(l, set) > 0
+	isLarge := audience >= minJoiningAudience && audience*len(pass.current) >= minJoiningDeliveries
+	return isLarge || fo.sendIntervalOf(l, set) > 0
 }
 
 // Joined returns the frames for a subscriber that gets all of the frames f of the pass. The result
