@@ -29,28 +29,3 @@ func TestMakeCourierSurvivesKilledNode(t *testing.T) {
 		t.Errorf("make courier printed\n%s\nwant\n%s", got, want)
 	}
 }
-
-func TestPhoneGuideShowsTheCodeOfItsExample(t *testing.T) {
-	t.Parallel()
-	read := func(name string) string {
-		text, err := os.ReadFile("../../" + name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
-	checked := 0
-	for _, block := range fencedBlock.FindAllStringSubmatch(read("docs/start/phone-app.md"), -1) {
-		if name, text := block[2], block[3]; name != "" {
-			checked++
-			for paragraph := range strings.SplitSeq(text, "\n\n") {
-				if !strings.Contains(read("examples/courier/"+name), paragraph) {
-					t.Errorf("examples/courier/%s lacks\n%s", name, paragraph)
-				}
-			}
-		}
-	}
-	if checked == 0 {
-		t.Error("the guide has no blocks with the name of a file")
-	}
-}

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"gopush/client"
+)
+
+const crowdSize = 300
+
+// startCrowd simulates viewers until ctx ends. Each has a connection that follows the price.
+// Together they write 20 comments a second, and bid once a second.
+func startCrowd(ctx context.Context, a *auction, nodeAddr string) {
+	for range crowdSize {
+		go client.Subscribe(ctx, client.Config{Addr: nodeAddr, Key: "price:1"}, func(client.Message) error { return nil })
+	}
+
+	go repeat(ctx, time.Second, func(context.Context) error {
+		a.db.addBid(randomGuest(), a.db.highestBid().Amount+1+rand.N(5)) // A guest accepts a refusal.
+		return nil
+	})
+
+	// The Go SDK cannot publish as a client, so this does what the node does for a page.
+	go repeat(ctx, time.Second/20, func(ctx context.Context) error {
+		request := &client.HookRequest{User: randomGuest(), Key: "comments:1", Data: []byte(strconv.Quote(randomRemark()))}
+		result, err := a.moderate(ctx, request)
+		if err != nil {
+			return err
+		}
+		_, err = a.gopush.PushJSON(ctx, request.Key, result.Data)
+		return err
+	})
+}
+
+func randomGuest() string { return fmt.Sprint("Guest ", 1+rand.N(crowdSize)) }
+
+func randomRemark() string {
+	remarks := []string{
+		"What a beauty!", "Does it ship abroad?", "Is the tripod included?", "Too rich for me.",
+		"My grandfather had one of these.", "Can you show the lens?", "Go on, one more!",
+		"Watching from the train.", "That is still a bargain.", "Any dents in the tube?",
+		"Good luck, everybody.", "Can it show Saturn's rings?", "I was so close.", "Who made it?",
+	}
+	return remarks[rand.N(len(remarks))]
+}
