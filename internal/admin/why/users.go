@@ -132,6 +132,8 @@ func (d *delivery) traceReads(m *target) {
 func (f *Facts) traceCache(d *delivery, m *target) {
 	if d.received != nil {
 		d.wasNewest = d.sent == d.received && d.unsent == nil && m.wasPushedBefore(d.received)
+		// With the policy "latest", a slow client may have got only a newer message.
+		d.isReplaced = d.received.Skipped && d.received.Sent > m.id
 		return
 	}
 	for _, r := range d.client.connections {

@@ -41,6 +41,8 @@ func TestExplainForUsers(t *testing.T) {
 	unstored := func(f *why.Facts) {
 		f.Stored, f.Last, f.Policy = nil, 0, why.Policy{IsUnstored: true, ExpireFrom: `the namespace "typing:"`}
 	}
+	slow := tab("bob", -hour, m2)
+	slow.Skipped = true
 	cache := func(f *why.Facts) { f.Policy.IsCache = true }
 	onlyBob := func(f *why.Facts) { f.User = "bob" }
 	for name, test := range map[string]struct {
@@ -73,6 +75,7 @@ func TestExplainForUsers(t *testing.T) {
 		"typing during a reload":      {others: reload, change: unstored, outcome: why.Delivered, want: `the setting expire of the namespace "typing:"`},
 		"typing to a lost client":     {others: tabs{lost}, change: unstored, outcome: why.Unconfirmed},
 		"cache with a newer message":  {others: tabs{reload[0], tab("bob", 2*minute, m2)}, change: cache, outcome: why.Delivered, want: "this message or a newer one"},
+		"cache and a slow client":     {others: tabs{slow}, change: cache, outcome: why.Delivered, want: "this message or a newer one"},
 		"cache without any message":   {others: tabs{reload[0], tab("bob", 2*minute, 0)}, change: cache, outcome: why.Waiting},
 		"one user who lacks it":       {others: reload, change: onlyBob, outcome: why.Waiting, want: `Not received by user "bob". The client subscribed 2 s after the push`},
 		"one user who only reads":     {reads: readAt("bob", minute, m0, m2), change: onlyBob, outcome: why.Late, want: `Delivered to user "bob" 1 min late.`},
