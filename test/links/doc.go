@@ -3,5 +3,5 @@
 // vanished client must be released in the documented time.
 //
 // TestSlowLinks waits for about nine minutes, so it is a repetition. The other tests check the
-// sizes and rules on which it rests.
+// sizes and rules on which it rests, and that phones in a crowded room stay current.
 package links
