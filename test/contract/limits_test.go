@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"gopush/internal/testkit/contract"
 )
 
 // largeMessageBytes is more than a socket holds, and less than the default limits.
@@ -85,7 +87,11 @@ func useUpShare(c *cell) {
 	r.admit(r.client(cred))
 	c.check("refused", func() string {
 		for range enough {
-			client := c.openRoom().client(cred)
+			r := c.openRoom()
+			if c.kind == contract.KeyJWT { // The user needs a token for each key.
+				cred = r.credential(c.kind, flaw{user: cred.User})
+			}
+			client := r.client(cred)
 			if !client.Ask() {
 				// The node estimates the sizes, so the limit for all clients may be reached first.
 				if got := client.String(); !strings.Contains(got, "share of the store") && !strings.Contains(got, "client_store_bytes") {
