@@ -33,9 +33,9 @@ const (
 	minJoiningAudienceWithInterval = 8
 )
 
-// paysToJoin reports whether a pass of the set should join its messages for the given number of
+// PaysToJoin reports whether a pass of the set should join its messages for the given number of
 // subscribers.
-func (fo *fanout) paysToJoin(l *loop, set *subscriberSet, pass *fanoutPass, audience int) bool {
+func (fo *fanout) PaysToJoin(l *loop, set *subscriberSet, pass *fanoutPass, audience int) bool {
 	if len(pass.current) < 2 || audience < minJoiningAudienceWithInterval {
 		return false
 	}

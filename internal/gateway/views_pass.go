@@ -91,7 +91,7 @@ func (vs *views) selectFor(l *loop, v *view, pass *fanoutPass) *fanoutPass {
 		vs.charge(l, v)
 	}
 	if pass.derived != nil {
-		pass.joins = l.fanout.paysToJoin(l, l.subs.Set(v.ref), pass, v.members.Len())
+		pass.joins = l.fanout.PaysToJoin(l, l.subs.Set(v.ref), pass, v.members.Len())
 	}
 	return pass
 }
