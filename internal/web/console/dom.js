@@ -123,6 +123,12 @@ export async function released() {
   while (pressed) await new Promise(done => setTimeout(done, 50));
 }
 
+// One gesture acts once. The browser would click a button twice for a double click, and many times for a held Enter key.
+// Buttons that only change the view may repeat.
+const acting = "button:is(.act, .danger, .toggle)";
+addEventListener("click", e => { if (e.detail > 1 && e.target.closest(acting)) e.stopPropagation(); }, true);
+addEventListener("keydown", e => { if (e.repeat && e.key === "Enter" && e.target.closest(acting)) e.preventDefault(); }, true);
+
 const icon = path => s("svg", {viewBox: "0 0 16 16", "aria-hidden": "true"}, s("path", {d: path}));
 export const icons = {
   critical: () => icon("M5 1.5h6L14.5 5v6L11 14.5H5L1.5 11V5ZM8 4.5V9M8 11.4v.01"),

@@ -35,4 +35,4 @@ export async function keys({query, signal, redraw}) {
 }
 
 const row = k => h("tr", {class: "row"}, h("td", {class: "cut"}, keyLink(k.key)), h("td", {class: "num"}, count(k.subscribers)),
-  h("td", {class: "num w2"}, count(k.stored)), h("td", {class: "num w2"}, rate(k.pushes)), h("td", {class: "num"}, k.last ? ago(timeOfID(k.last)) : h("span", {class: "muted"}, "never")));
+  h("td", {class: "num w2"}, count(k.stored)), h("td", {class: "num w2"}, rate(k.pushes)), h("td", {class: "num age"}, k.last ? ago(timeOfID(k.last)) : h("span", {class: "muted"}, "never")));

@@ -87,7 +87,7 @@ function playground({signal, key = "demo"}) {
   const draw = () => {
     const off = inbox.state === "off";
     toggle.textContent = off ? "Listen" : "Stop";
-    toggle.className = off ? "primary" : "";
+    toggle.className = off ? "toggle primary" : "toggle";
     byDefault.textContent = describeLifetime(inbox.lifetime);
     refill(blanks, oddBlanks.test(inbox.key) ? ["Spaces are part of the key: ", h("code", {}, exact(inbox.key))] : null);
     drawCode();
@@ -163,7 +163,7 @@ function playground({signal, key = "demo"}) {
       if (!signal.aborted) toast(describeFailure(error));
     }
   };
-  payload.addEventListener("keydown", e => { if (e.key === "Enter" && (e.ctrlKey || e.metaKey) && me.admin) push(); });
+  payload.addEventListener("keydown", e => { if (e.key === "Enter" && (e.ctrlKey || e.metaKey) && !e.repeat && me.admin) push(); });
 
   const first = codePanel("Add it to your app"), backend = codePanel("Push from your backend"), app = codePanel("Other clients");
   const drawCode = () => {
