@@ -36,7 +36,7 @@ function none({key, user}) {
 }
 
 const row = e => h("tr", {class: "row"}, h("td", {class: "nowrap"}, when(Date.parse(e.time))), h("td", {}, e.by), h("td", {class: "w2 nowrap"}, e.address || "–"), h("td", {class: "w3"}, e.node),
-  h("td", {class: "wrap"}, capital(e.action), e.result?.node ? ` of node ${e.result.node}` : "", (e.keys ?? []).map((key, i) => [i ? ", " : " of ", keyLink(key)]),
+  h("td", {class: "wrap"}, capital(e.action), e.result?.node ? ` of node ${e.result.node}` : "", (e.keys ?? []).map((key, i) => [i ? ", " : e.action === "push a message" ? " to " : " of ", keyLink(key)]),
     e.more_keys ? ` and ${count(e.more_keys)} more` : "", e.user ? [": user ", userLink(e.user)] : null, e.reason ? h("p", {class: "muted"}, `“${e.reason}”`) : null),
   h("td", {class: "muted wrap"}, words(e.result)));
 
