@@ -155,6 +155,14 @@ func consoleLeavesReaderAlone(t *testing.T, b *browser) {
 	awaitPushes()
 	p.awaitList("#behind", "")
 
+	// A user who asks for new data gives up the selection.
+	p.evaluate(`getSelection().selectAllChildren(document.querySelector("h1"))`)
+	push(1)
+	p.awaitText("#behind", "because text is selected")
+	p.evaluate(`document.querySelector(".title .as-of button").click()`)
+	awaitPushes()
+	p.evaluate(`read.focus()`)
+
 	// The first page no longer has the row, so the list stays as it is, and says so.
 	push(50)
 	awaitPushes()
@@ -163,9 +171,9 @@ func consoleLeavesReaderAlone(t *testing.T, b *browser) {
 	p.pressOn(`[aria-label="Messages"] .as-of button`)
 	p.await(`!read.isConnected`)
 	p.click("More messages")
-	p.awaitText(`[aria-label="Messages"] .pager`, "95 messages")
+	p.awaitText(`[aria-label="Messages"] .pager`, "96 messages")
 	p.awaitUpdate()
-	p.expectValue(`document.querySelectorAll(".messages li").length`, "95")
+	p.expectValue(`document.querySelectorAll(".messages li").length`, "96")
 	p.expectClean(n.AdminURL(""))
 }
 

@@ -12,7 +12,13 @@ const costlyPause = 100;
 const longestPause = 60_000; // ms; a slow update may only have waited for a missing node
 
 /** Returns the time of a screen's data, with a button that reads it again. */
-export const asOf = (time, refresh) => h("span", {class: "as-of"}, h("span", {}, `as of ${when(time)}`), h("button", {type: "button", class: "quiet", onclick: () => refresh()}, "Refresh"));
+export function asOf(time, refresh) {
+  const onclick = () => {
+    getSelection().removeAllRanges(); // A click on a button keeps the selection, which would hold the new data back.
+    refresh();
+  };
+  return h("span", {class: "as-of"}, h("span", {}, `as of ${when(time)}`), h("button", {type: "button", class: "quiet", onclick}, "Refresh"));
+}
 
 /**
  * Reads the data of a screen, and then reads it again regularly while the tab is visible, until signal ends.
