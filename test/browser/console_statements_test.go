@@ -95,7 +95,8 @@ func consoleSearch(t *testing.T, b *browser) {
 		p.awaitText("#foot", tt.command)
 	}
 	p.fill("main input", "feed:42")
-	p.awaitText("tbody", "No client is connected for \u2068feed:42")
+	// In text that keeps its spaces, Firefox leaves the marks of direction out of innerText.
+	p.await(`document.querySelector("tbody").textContent.includes("No client is connected for \u2068feed:42")`)
 	p.openConsole(n.AdminURL("/#/constructor"))
 	p.awaitText("main", "There is no such screen")
 }
