@@ -54,6 +54,14 @@ func TestVisitorsSignInWithoutAGap(t *testing.T) {
 	})
 }
 
+func TestPagesPublishOnceTheyHaveSubscribed(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, pageFlags(t)...)
+	runJavaScriptFile(t, packageDir+"/test/browser/host.test.js", map[string]any{
+		"nodes": []any{describeNode(n)}, "apiKey": apiKey, "jwtSecret": jwtSecret,
+	})
+}
+
 func TestPagesFallBackToHTTP(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: pageFlags(t)})

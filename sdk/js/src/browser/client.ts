@@ -204,7 +204,7 @@ export class Client {
 
   /** Publishes a message as this client. The key's namespace must allow that. */
   async publish<T = unknown>(key: string, data: T): Promise<void> {
-    await this.#open().call(`publish to ${key}`, (centrifuge) => centrifuge.publish(key, data));
+    await this.#open().publish(key, data);
   }
 
   /** Calls your backend's RPC hook, and returns its answer. */
