@@ -62,6 +62,7 @@ func TestRoomExample(t *testing.T) {
 		checkRoomCrowd(ada, ben, url)
 		ada.expectNoErrors()
 		ben.expectNoErrors()
+		checkRoomAnswerOutlastsNode(ben)
 	})
 }
 
@@ -140,4 +141,14 @@ func checkRoomCrowd(ada, ben *tab, url string) {
 	late.await(listsAreFull)
 	late.awaitText("#comments li:last-child", "Ben Sold")
 	late.expectValue(`document.documentElement.scrollWidth <= innerWidth`, "true")
+}
+
+// A user who was outbid bids again, and keeps the answer while the page tries to reconnect.
+func checkRoomAnswerOutlastsNode(ben *tab) {
+	ben.awaitText("#outbid:not([hidden])", "has outbid you")
+	ben.expectValue(`(document.querySelector("#raises button:last-child").click(), true)`, "true")
+	ben.awaitText("#bid-result", "Your bid is placed.")
+	ben.click("Kill the node")
+	ben.await(`document.querySelector("#age.stale") !== null`)
+	ben.expectValue(`document.querySelector("#bid-result").textContent !== ""`, "true")
 }

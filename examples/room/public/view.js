@@ -76,7 +76,9 @@ export function drawOutbid(data) {
   const bid = /** @type {Bid | undefined} */ (data);
   byID("outbid").hidden = !bid;
   if (!bid) return;
-  byID("outbid-text").textContent = `${bid.user} has outbid you with ${euros(bid.amount)}.`;
+  const text = `${bid.user} has outbid you with ${euros(bid.amount)}.`;
+  if (byID("outbid-text").textContent === text) return; // Only the connection's state has changed.
+  byID("outbid-text").textContent = text;
   byID("bid-result").textContent = "";
 }
 
