@@ -44,7 +44,7 @@ func TestPathThatIsCutOffGetsAHint(t *testing.T) {
 	n := startInboxNode(t)
 	n.send("DELETE", n.AdminURL("/v1/keys/inbox:#ada/scheduled"), "", 405, "%23")
 	n.send("POST", n.AdminURL("/v1/keys/inbox:orders#ada/inbox"), "", 405, "%23")
-	n.send("POST", n.AdminURL("/v1/keys/news:all"), "", 405, `takes GET"`)
+	n.send("POST", n.AdminURL("/v1/keys/news:all"), "", 405, "takes GET; this is an admin listener")
 }
 
 // A message with an ID from before the erasure stands in for one that an interrupted erasure left.

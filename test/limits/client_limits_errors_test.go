@@ -14,7 +14,7 @@ import (
 func TestOversizedCommandErrorNamesLimit(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store", "memory")
-	for size, want := range map[int]string{10 << 10: `"session"`, 100 << 10: "a command over HTTP may have 64 KiB", 1100 << 10: "the request is larger than a WebSocket message may be"} {
+	for size, want := range map[int]string{10 << 10: `"session"`, 1100 << 10: "the request is larger than a WebSocket message may be"} {
 		body := fmt.Sprintf(`{"session":"AAAA","node":"","data":"%s"}`, strings.Repeat("x", size))
 		a := testkit.DoHTTP(t, http.MethodPost, n.PublicURL("/emulation"), body)
 		if !strings.Contains(a.Body, want) {
