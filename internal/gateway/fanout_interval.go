@@ -64,6 +64,25 @@ func (fo *fanout) endInterval(ref uint32) {
 	}
 }
 
+// FlushBeforeKick sends c the messages of the subscription s that wait for the interval or for room
+// on the link, if a backend or an operator ends s. The last of them often says why.
+func (fo *fanout) FlushBeforeKick(l *loop, c *conn, s *subscription, why Reason) {
+	isUnsubscribed := why == 0
+	if !isUnsubscribed && why != Kicked && why != Disconnected {
+		return
+	}
+	if c.deferredOf(s.ref) != nil {
+		l.slow.Flush(l, c)
+	}
+
+	// Each connection gets its own copy, so a backlog of more than one pass is left out.
+	set := l.subs.Set(s.ref)
+	isWaiting := set.pass != nil && set.pass.pendingBytes < maxPassBytes && fo.sendIntervalOf(l, set) > 0
+	if isWaiting && s.kinds&liveKinds != 0 && c.isLive(s.ref) {
+		fo.sendPosted(l, c, s, set.pass)
+	}
+}
+
 // follower is an action that must not overtake a message.
 type follower struct {
 	message *message.Message

@@ -133,6 +133,32 @@ func TestShutdownEndsIntervals(t *testing.T) {
 	})
 }
 
+func TestKickDoesNotOvertakeWaitingMessages(t *testing.T) {
+	for name, kick := range map[string]func(*loop, *conn){
+		"connection":   func(l *loop, c *conn) { l.disconnect(c, Kicked, 0) },
+		"user":         func(l *loop, c *conn) { l.disconnect(c, Disconnected, 0) },
+		"token":        func(l *loop, c *conn) { l.subs.End(l, c, &c.first, Kicked) },
+		"subscription": func(l *loop, c *conn) { l.subs.End(l, c, &c.first, 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withInterval(t, []string{"a"}, func(f *intervalLoop) {
+				f.keys.post("a", false)
+				f.expectWritesAfter(0, 1)
+				c := f.openConns()[0]
+				reader := f.readers[c.fd]
+				kick(f.loop, c)
+				f.turn()
+				if last := f.keys.keys["a"].last; reader.seen != last {
+					t.Errorf("the client's last message is %d, want %d", reader.seen, last)
+				}
+				time.Sleep(testInterval)
+				synctest.Wait()
+				f.turn()
+			})
+		})
+	}
+}
+
 func TestSetIsFreedIfAllLeaveDuringInterval(t *testing.T) {
 	withInterval(t, []string{"a"}, func(f *intervalLoop) {
 		f.keys.post("a", false)

@@ -18,7 +18,13 @@ type deferredMessages struct {
 	bytes int // size of the messages
 	parts int // number of values of deferredPart
 
-	since, due time.Duration // when the first message was deferred, and when to measure again
+	since time.Duration // when the first message was deferred, or the link was last found idle
+	due   time.Duration // when to measure again
+}
+
+// pause returns the time until the next poll.
+func (d *deferredMessages) pause(now time.Duration) time.Duration {
+	return min((now-d.since)/8, maxDeferredPause)
 }
 
 // deferredQueue holds the deferred messages of one subscription, oldest first.

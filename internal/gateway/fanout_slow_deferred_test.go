@@ -37,9 +37,9 @@ func newPhone(t *testing.T, speed int, policy namespace.SlowPolicy, isCache bool
 	f := newRedisLoop(t)
 	f.setPolicy(policy, 1024, isCache)
 	f.g.limits.Load().MaxPendingBytes = 1 << 20
-	p := &phone{fakeEngine: f.engine, f: f, speed: speed, c: f.subscribeWith(Join{Encoding: linked{}})}
+	p := &phone{fakeEngine: f.engine, f: f, speed: speed, c: f.dialWith(excludingProtocol{})}
 	f.poll = p
-	f.subs.Subscribe(f.loop, p.c, []Join{{Key: "bids", Encoding: linked{}}})
+	f.subs.Subscribe(f.loop, p.c, []Join{{Key: "k", Encoding: linked{}}, {Key: "bids", Encoding: linked{}}})
 	f.turn()
 	f.got[p.c.fd].Reset()
 	return p
@@ -149,5 +149,51 @@ func TestDrainSendsNewestDeferredMessage(t *testing.T) {
 	p.f.turn()
 	if !strings.Contains(p.f.got[p.c.fd].String(), "last") {
 		t.Error("the last price was not sent before the disconnect")
+	}
+}
+
+func TestMessageThatLeavesOutClientKeepsItsDeferredOnes(t *testing.T) {
+	t.Parallel()
+	for _, policy := range []namespace.SlowPolicy{namespace.SlowDrop, namespace.SlowLatest} {
+		p := newPhone(t, fastSpeed, policy, false)
+		p.push("k", "comment", 1000, 0)
+		p.push("k", "bid", 1, time.Hour)
+		p.f.hub.Publish(t.Context(), []message.Push{{Key: "k", Payload: []byte("own"), Meta: &message.Meta{Except: uint64(p.c.fd)}}})
+		p.f.turn()
+		p.advance(time.Second)
+		if comments, bids, own := p.count("comment"), p.count("bid"), p.count("own"); comments != 1000 || bids != 1 || own != 0 {
+			t.Errorf("policy %d: got %d comments, %d bids and %d own messages, want 1000, 1 and 0", policy, comments, bids, own)
+		}
+	}
+}
+
+// Each poll sends a limited amount. With long pauses, a fast client would never catch up again.
+func TestPollsAreFrequentOnlyWhileLinkKeepsUp(t *testing.T) {
+	t.Parallel()
+	p := newPhone(t, 0, namespace.SlowDrop, false)
+	for range 70 {
+		p.push("k", "comment", 50, 0)
+		p.advance(phoneRoundTrip)
+	}
+	d := p.c.deferred()
+	if pause := d.pause(time.Since(p.f.start)); pause != maxDeferredPause {
+		t.Errorf("the pause for a stalled client is %v, want %v", pause, maxDeferredPause)
+	}
+
+	p.speed = fastSpeed
+	p.advance(phoneRoundTrip)
+	if pause := d.pause(time.Since(p.f.start)); pause > maxDeferredPause/2 {
+		t.Errorf("the pause is still %v after all output has arrived", pause)
+	}
+}
+
+func TestKickSendsDeferredMessagesToFastClient(t *testing.T) {
+	t.Parallel()
+	p := newPhone(t, fastSpeed, namespace.SlowDrop, false)
+	p.push("k", "comment", 1000, 0)
+	p.f.disconnect(p.c, Kicked, 0)
+	p.f.turn()
+	if n := strings.Count(p.f.got[p.c.fd].String(), "comment"); n != 1000 {
+		t.Errorf("got %d of 1000 comments", n)
 	}
 }

@@ -119,14 +119,20 @@ func (sp *slowPolicies) measureRoom(l *loop, c *conn, now time.Duration) int {
 	}
 
 	written, arrived, inTransit := p.Acknowledged+uint64(p.Unacknowledged), p.Acknowledged, p.Unacknowledged
+	isIdle := inTransit == 0
 	if now < k.usesPongsUntil {
-		arrived = k.ponged
+		arrived, isIdle = k.ponged, k.ponged == k.pinged
 		// A client that has answered every ping is not made to wait for another round trip.
-		if k.ponged < k.pinged || c.deferred() != nil {
+		if !isIdle || c.deferred() != nil {
 			inTransit = int(written - min(k.ponged, written))
 		}
 	}
 	k.record(arrived, now)
+
+	// An idle link has waited for the poll. With long pauses, a fast client would never catch up.
+	if d := c.deferred(); d != nil && isIdle {
+		d.since, d.due = now, now
+	}
 
 	k.written = written
 	k.ping(l, c, now)

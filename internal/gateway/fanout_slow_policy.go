@@ -32,7 +32,7 @@ const (
 	shortDeferral = time.Second
 
 	// The kernel has no event for an acknowledgement, so deferred messages poll. The pause is short
-	// at the start of a burst, and long for the clients that stay slow.
+	// at the start of a burst and while the link keeps up, and long for the clients that stay slow.
 	minDeferredPause = 5 * time.Millisecond
 	maxDeferredPause = 200 * time.Millisecond
 	// pausePerWaiting keeps the search for connections that are due at about a percent of a processor.
@@ -161,7 +161,7 @@ func (sp *slowPolicies) poll(l *loop) {
 				if c == nil || c.deferred() != w.messages {
 					continue
 				}
-				w.messages.due = now + min((now-w.messages.since)/8, maxDeferredPause)
+				w.messages.due = now + w.messages.pause(now)
 				sp.Continue(l, c)
 				budget--
 			}

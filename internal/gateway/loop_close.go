@@ -40,6 +40,9 @@ func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 		return
 	}
 
+	for s := range c.subscriptions() {
+		l.fanout.FlushBeforeKick(l, c, s, why)
+	}
 	if p := c.requestState(); p != nil {
 		p.why, p.retry = why, retry
 		waits := len(p.calls) > 0 && p.calls[0].delaysClose(c, why)

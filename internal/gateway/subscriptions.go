@@ -459,6 +459,7 @@ func (ss *subscriptions) leaveSet(l *loop, c *conn, ref uint32) {
 // End ends the subscription s of c and notifies the client. It closes c if the protocol
 // asks for that.
 func (ss *subscriptions) End(l *loop, c *conn, s *subscription, why Reason) {
+	l.fanout.FlushBeforeKick(l, c, s, why)
 	name := ss.NameOf(s.ref)
 	if read := c.blockedRead(); read != nil && s.kinds&follows != 0 {
 		if read.state == following {
