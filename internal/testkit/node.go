@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -69,9 +68,6 @@ func StartNodeWith(t *testing.T, dir string, program []string, flags ...string) 
 	return n
 }
 
-// releasedBinary matches the paths that server.Release returns.
-var releasedBinary = regexp.MustCompile(`gopush-[0-9a-f]{7,}(\.exe)?$`)
-
 // LaunchNode is like StartNodeWith, but adds no default flags and does not wait. The returned
 // function waits until the node is ready, or returns an error that says why it is not.
 func LaunchNode(t *testing.T, dir string, program []string, flags ...string) (n *Node, ready func() error) {
@@ -79,8 +75,9 @@ func LaunchNode(t *testing.T, dir string, program []string, flags ...string) (n 
 	n = &Node{T: t, Dir: dir, Stderr: new(SyncBuffer)}
 	args := append([]string{"serve"}, flags...)
 	n.Cmd = exec.Command(program[0], append(program[1:], args...)...)
-	// The tests' Redis servers save nothing, or do not wait for the disk. Releases reject the setting.
-	if !slices.ContainsFunc(program, releasedBinary.MatchString) {
+	// The tests' Redis servers save nothing, or do not wait for the disk. Older releases accept
+	// such a server, and reject the setting.
+	if !slices.ContainsFunc(program, func(path string) bool { return server.IsReleaseBefore(path, "0.13.0") }) {
 		n.Cmd.Env = append(os.Environ(), "GOPUSH_REDIS_ALLOW_LOSS=true")
 	}
 	n.Cmd.Stderr = n.Stderr
