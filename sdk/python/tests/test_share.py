@@ -116,7 +116,8 @@ def test_burst_shares_although_its_first_request_seems_stuck(options, proxy, key
 
 
 def test_calls_go_alone_while_a_request_is_stuck(connect, proxy, gathered, key, monkeypatch):
-    monkeypatch.setattr(_share, "_STUCK_SECONDS", 0)
+    # With 0, a request would be stuck only after twice the time that the previous call took.
+    monkeypatch.setattr(_share, "_STUCK_SECONDS", float("-inf"))
     gopush = connect(url=proxy.url)
     with busy(gopush, proxy) as start:
         results([start(gopush.push, key, n) for n in range(3)])
