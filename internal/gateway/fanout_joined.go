@@ -19,6 +19,9 @@ type Joinable interface {
 	Encoding
 	// AppendSeparator appends what must stand between the messages in dst and a further one.
 	AppendSeparator(dst []byte) []byte
+	// JoinsFor reports whether the client may get joined frames. It is called for each write of such
+	// frames, so it must be quick.
+	JoinsFor(s Session) bool
 }
 
 // joined marks the variant of joined frames.
@@ -43,17 +46,21 @@ func (fo *fanout) PaysToJoin(l *loop, set *subscriberSet, pass *fanoutPass, audi
 	return isLarge || fo.sendIntervalOf(l, set) > 0
 }
 
-// Joined returns the frames for a subscriber that gets all of the frames f of the pass. The result
-// is f, or has the same messages in fewer frames. It is only good for sending all of its bytes.
-func (fo *fanout) Joined(l *loop, set *subscriberSet, pass *fanoutPass, f *frames) *frames {
+// Joined returns the frames for c, which gets all of the frames f of the pass. The result is f, or
+// has the same messages in fewer frames. It is only good for sending all of its bytes.
+func (fo *fanout) Joined(l *loop, c *conn, set *subscriberSet, pass *fanoutPass, f *frames) *frames {
 	if !pass.joins || flags(f.variant)&deflates == 0 {
+		return f
+	}
+	e, isJoinable := l.g.encodings.at(uint8(f.variant)).(Joinable)
+	if !isJoinable || !e.JoinsFor(Session{l, c}) {
 		return f
 	}
 
 	all := pass.framesOf(f.variant | joined)
 	if len(all.starts) == 0 {
 		all.starts = append(all.starts, 0)
-		all.bytes = l.encoder.AppendJoined(l, all.bytes, f)
+		all.bytes = l.encoder.AppendJoined(all.bytes, e, f)
 	}
 	if len(all.bytes) == 0 {
 		return f
@@ -65,13 +72,8 @@ func (fo *fanout) Joined(l *loop, set *subscriberSet, pass *fanoutPass, f *frame
 }
 
 // AppendJoined appends the WebSocket frames f to dst, with each run of short messages as one frame.
-// It appends nothing if the encoding is not Joinable, or if no run is long enough to compress.
-func (en *encoder) AppendJoined(l *loop, dst []byte, f *frames) []byte {
-	e, isJoinable := l.g.encodings.at(uint8(f.variant)).(Joinable)
-	if !isJoinable {
-		return dst
-	}
-
+// It appends nothing if no run is long enough to compress.
+func (en *encoder) AppendJoined(dst []byte, e Joinable, f *frames) []byte {
 	copied := 0 // number of frames of f that dst has
 	for first := 0; first < len(f.starts); {
 		end := en.gatherRun(e, f, first)

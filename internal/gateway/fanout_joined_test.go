@@ -22,6 +22,8 @@ type (
 
 func (joinable) AppendSeparator(dst []byte) []byte         { return dst }
 func (joinablePatching) AppendSeparator(dst []byte) []byte { return dst }
+func (joinable) JoinsFor(Session) bool                     { return true }
+func (joinablePatching) JoinsFor(Session) bool             { return true }
 
 // addViewers adds WebSocket subscribers of the key "k" that have compression, and returns the last.
 func (f *redisLoop) addViewers(count int, j Join) (last *conn) {

@@ -313,7 +313,7 @@ func sendNext(l *loop, c *conn, q *deferredQueue, room int) (size int) {
 		return sendOldest(l, c, q)
 	}
 	f := l.fanout.Frames(l, part.fanoutPass, c.variantOf(s), set.channel)
-	all := l.fanout.Joined(l, set, part.fanoutPass, f)
+	all := l.fanout.Joined(l, c, set, part.fanoutPass, f)
 	if all == f || len(all.bytes) > room+slowBaseWindow {
 		return sendOldest(l, c, q)
 	}
