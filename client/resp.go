@@ -8,9 +8,12 @@ import (
 	"strconv"
 	"time"
 
-	"gopush/internal/wire"
 	"gopush/internal/wire/resp"
 )
+
+// protocolVersion is the VERSION of a subscription. It asks the node for the exact bytes of payloads
+// that are not UTF-8.
+const protocolVersion = "base64"
 
 // respTransport is the transport for TCP. See docs/reference/protocol.md, "Subscribe over TCP".
 type respTransport struct {
@@ -22,7 +25,7 @@ func (s *subscription) openRESP(conn net.Conn, token string) (transport, error) 
 	t := &respTransport{Conn: conn, limit: s.cfg.MaxMessageBytes}
 	cmd := resp.AppendArray(nil, 6)
 	for _, arg := range []string{
-		"sub", s.cfg.Key, heartbeatSeconds(s.cfg.Heartbeat), token, wire.Base64Version, strconv.FormatInt(s.lastID, 10),
+		"sub", s.cfg.Key, heartbeatSeconds(s.cfg.Heartbeat), token, protocolVersion, strconv.FormatInt(s.lastID, 10),
 	} {
 		cmd = resp.AppendBulk(cmd, arg)
 	}
