@@ -79,6 +79,8 @@ func (r *rig) connectViewer(s *subject, user, key string) (*viewer, error) {
 	}
 	client := &http.Client{Transport: &http.Transport{DialContext: dial, TLSClientConfig: r.clientTLS()}}
 	options := &websocket.DialOptions{HTTPClient: client, CompressionMode: websocket.CompressionContextTakeover}
+	// A viewer stands for a page. Elsewhere, centrifuge-js gets no joined frames.
+	options.HTTPHeader = http.Header{"User-Agent": {"Mozilla/5.0"}}
 
 	var err error
 	v.conn, _, err = websocket.Dial(r.ctx, "wss://"+s.public+sdkPath, options)
