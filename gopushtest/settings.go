@@ -82,9 +82,10 @@ func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
 // keyForJWTs matches the names of the settings that make "token" the default of auth.
 var keyForJWTs = regexp.MustCompile(`jwt\.(.*hmac_secret|public_key|jwks_url)`)
 
+// hasKeyForJWTs also counts an empty setting, with which a test replaces the app's secret.
 func (v values) hasKeyForJWTs() bool {
-	for name, value := range v {
-		if keyForJWTs.MatchString(name) && value != "" {
+	for name := range v {
+		if keyForJWTs.MatchString(name) {
 			return true
 		}
 	}

@@ -20,6 +20,7 @@ func TestAuthIsThatOfANodeWithTheSameSettings(t *testing.T) {
 		``:                                      http.StatusOK,
 		`jwt.audience = "app"`:                  http.StatusOK,
 		`jwt.hmac_secret_file = "./jwt-secret"`: http.StatusForbidden,
+		`jwt.hmac_secret_file = ""`:             http.StatusForbidden,
 		`auth = "token"`:                        http.StatusForbidden,
 	} {
 		response, err := http.Get(gopushtest.Start(t, settings).PublicURL + "/v1/sub/k")
