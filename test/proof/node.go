@@ -20,7 +20,7 @@ import (
 func nodeFlags() []string {
 	return []string{
 		"--min-free-bytes", "0", "--max-stored-per-key", "100000",
-		"--log-level", "warn", "--jwt.hmac-secret", jwtSecret,
+		"--log-level", "warn", "--auth", "none", "--jwt.hmac-secret", jwtSecret,
 	}
 }
 

@@ -83,7 +83,7 @@ func (s scenario) config(name string, h network.Host) (config.Config, error) {
 		"--admin=" + h.Addr(adminPort).String(),
 		"--ops=" + h.Addr(opsPort).String(),
 		"--namespace=" + namespaces,
-		"--jwt.hmac-secret=" + jwtSecret,
+		"--auth=none", "--jwt.hmac-secret=" + jwtSecret,
 		"--engine=net", "--loops=2", "--records-keep=0s", "--console=off",
 	}
 	if s.setup != local {
