@@ -18,7 +18,8 @@ type Message struct {
 	GID  int   // as in gopush-cluster: 0 for a private message, 1 for a public one
 
 	// Payload is the pushed content: text, or a JSON value without white space between its tokens.
-	// A payload that is not UTF-8 has exactly the pushed bytes. The callback may keep and modify it.
+	// A payload that is not UTF-8 has exactly the pushed bytes. The callback may keep and modify
+	// it.
 	Payload []byte
 	// Text is true if Payload is text or bytes, and false if it is a JSON value. A pushed JSON
 	// string, "hi", arrives as the text hi.

@@ -41,10 +41,11 @@ type PublisherConfig struct {
 	// callers' contexts, such as a trace or credentials. The default is therefore true only if
 	// HTTPClient is nil.
 	//
-	// While a node fails, a neighbor can delay a shared request for almost 10 s. A call with less
-	// time, by its deadline or TryTimeout, is therefore also sent alone after half of that time, and
-	// may then report a duplicate. It never shares if it has less than about 1 s, or if its message
-	// may be unstored and would be delivered twice.
+	// While a node is failing, another push in a shared request can delay the response for almost
+	// 10 s. If a call's deadline or TryTimeout allows less time, its push is therefore also sent
+	// alone after half of that time, and the call may then report a duplicate. A call never shares
+	// a request if it has less than about 1 s, or if its message may be unstored and would be
+	// delivered twice.
 	Share *bool
 
 	// RetryFor is how long a failed push of a stored message is retried, unless its context ends

@@ -69,7 +69,7 @@ func (t *splitTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 	response, err := transport.RoundTrip(r)
-	// A shared request has no deadline of its own, but is cancelled with the error of its last caller.
+	// A shared request has no deadline of its own, but is cancelled with its last caller's error.
 	hasTimedOut := errors.Is(r.Context().Err(), context.DeadlineExceeded) || errors.Is(context.Cause(r.Context()), context.DeadlineExceeded)
 	if err != nil && hasTimedOut {
 		// If a firewall has silently dropped this connection, it has probably dropped the idle ones

@@ -11,8 +11,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// protocolVersion is the VERSION of a subscription. It asks the node for the exact bytes of payloads
-// that are not UTF-8.
+// protocolVersion is the VERSION argument of the command "sub". This value asks the node to add the
+// field "base64", with the exact bytes, to each message whose payload is not UTF-8.
 const protocolVersion = "base64"
 
 // respTransport is the transport for TCP. See docs/reference/protocol.md, "Subscribe over TCP".

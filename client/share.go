@@ -35,7 +35,8 @@ const (
 	maxGathering = 2 * time.Millisecond
 	// A node would treat a larger group as bulk work, whose notifications wait for all others.
 	maxGroup = message.BulkPushes - 1
-	// A larger payload gains little from sharing. A full group stays below the 1 MiB of nginx.
+	// A larger payload gains little from sharing. A full group also stays below 1 MiB, which is
+	// nginx's default limit for a request body.
 	maxSharedPayload = 8 << 10
 	// A node responds to a group when its last push has ended, which with default settings takes up
 	// to 9 seconds. A call with less time could fail because of a neighbor, so it shares only if
@@ -43,7 +44,7 @@ const (
 	maxGroupDuration = 9500 * time.Millisecond
 	// With less time, a call would be repeated whenever the node is a little slow.
 	minSharedTimeout = 900 * time.Millisecond
-	// See queue.isStuck.
+	// A request that takes longer than this may be waiting for a failed node; see queue.isStuck.
 	stuckAfter = 250 * time.Millisecond
 )
 
@@ -60,7 +61,8 @@ type sharer struct {
 // A sendFunc sends a push once, in a request of its own.
 type sendFunc func(context.Context) (Receipt, error)
 
-// push makes the first attempt of a push, if necessary by calling alone.
+// push makes the first attempt of a push, either in a shared request or by calling the function
+// "alone".
 func (s *sharer) push(ctx context.Context, to destination, push *Push, alone sendFunc) (receipt Receipt, err error) {
 	if s == nil {
 		return alone(ctx)
@@ -97,7 +99,8 @@ func mayShare(push *Push) bool {
 	if push.Edit != "" || !push.At.IsZero() || push.Delay != 0 {
 		return false
 	}
-	// Only the route for one push refuses a key that seems cut off, or warns of this payload.
+	// Only the route for a single push refuses a key that seems cut off, or warns about the payload
+	// "[object Object]".
 	if strings.HasSuffix(push.Key, ":") || string(push.Payload) == "[object Object]" {
 		return false
 	}
@@ -174,8 +177,9 @@ func (q *queue) push(ctx context.Context, to destination, push *Push, alone send
 }
 
 // repeatIfLate keeps a stuck neighbor from making a call miss its deadline. If g has no response
-// after half of the call's time, it also sends the push alone, until either request ends. Otherwise
-// it returns errNotRepeated.
+// after half of the call's remaining time, repeatIfLate also sends the push alone, and returns the
+// result. That request is cancelled when the request of g ends. If repeatIfLate does not send the
+// push, it returns errNotRepeated.
 func (q *queue) repeatIfLate(ctx context.Context, g *group, push *Push, alone sendFunc) (Receipt, error) {
 	left := timeLeft(ctx)
 	if left >= maxGroupDuration {
@@ -195,7 +199,8 @@ func (q *queue) repeatIfLate(ctx context.Context, g *group, push *Push, alone se
 	return Receipt{}, errNotRepeated
 }
 
-// hasTimeToShare reports whether no neighbor can make push miss the deadline of ctx.
+// hasTimeToShare reports whether the deadline of ctx is so far away that no other push in a shared
+// request can make push miss it.
 func (q *queue) hasTimeToShare(ctx context.Context, push *Push) bool {
 	needed := maxGroupDuration
 	if q.mayRepeat(push) {
@@ -219,7 +224,8 @@ func timeLeft(ctx context.Context) time.Duration {
 	return math.MaxInt64
 }
 
-// startAlone reports whether a call need not gather, and then records the start of its request.
+// startAlone reports whether a call may be sent immediately instead of joining a group. If so, it
+// records the start of the call's request, and returns that time.
 func (q *queue) startAlone() (started time.Time, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

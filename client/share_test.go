@@ -15,7 +15,8 @@ import (
 	"gopush/client"
 )
 
-// A slowNode is a transport for tests in simulated time. It acknowledges each request after a delay.
+// A slowNode is a transport for tests in simulated time. It acknowledges each request after a
+// delay.
 type slowNode struct {
 	delay time.Duration
 
@@ -28,8 +29,8 @@ type seenRequest struct {
 	ctx  context.Context
 }
 
-// RoundTrip takes 7 seconds for the key "stuck", as if its owner were frozen. A request with the key
-// "live" stores nothing.
+// RoundTrip takes 7 seconds for the key "stuck", as if its owner were frozen. A request with the
+// key "live" stores nothing.
 func (n *slowNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	keys, body := []string{strings.TrimPrefix(r.URL.Path, "/v1/push/")}, receiptJSON
 	if r.URL.Path == "/v1/push" {

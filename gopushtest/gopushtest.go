@@ -56,9 +56,10 @@ type Node struct {
 // Each setting is text in the format of gopush.toml, from a single line to a whole file. A later
 // value replaces an earlier one, but tables such as [[namespace]] add up. Start always chooses the
 // listeners and the data directory, and adds an API key. The default of jwt.hmac_secret is random.
-// The node really uses the databases and URLs that the settings name. In Redis or PostgreSQL, it
-// has its own prefix or schema and removes it in the end, unless the settings choose one. With
-// postgres.outbox, it reads the default schema's outbox, and stores its messages in its directory.
+// The node really uses the databases and URLs in the settings. In Redis or PostgreSQL, the node has
+// its own prefix or schema and removes it when it stops, unless the settings choose one. With
+// postgres.outbox, the node reads the default schema's outbox, and stores messages in its data
+// directory.
 func Start(t testing.TB, settings ...string) *Node {
 	t.Helper()
 	n, err := Open(t.Output(), settings...)

@@ -44,7 +44,7 @@ func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
 	if all["api_keys"] == nil && all["api_keys_file"] == nil && all["api_keys_on_loopback"] == nil {
 		all["api_keys_on_loopback"] = false
 	}
-	// Neither must its own JWT secret.
+	// The test node's own JWT secret must not make it stricter either.
 	if all["auth"] == nil && !all.hasKeyForJWTs() {
 		all["auth"] = "none"
 	}
@@ -82,7 +82,8 @@ func loadConfig(dir, apiKey string, settings []string) (config.Config, error) {
 // keyForJWTs matches the names of the settings that make "token" the default of auth.
 var keyForJWTs = regexp.MustCompile(`jwt\.(.*hmac_secret|public_key|jwks_url)`)
 
-// hasKeyForJWTs also counts an empty setting, with which a test replaces the app's secret.
+// hasKeyForJWTs reports whether v has a setting for a key that verifies JWTs. An empty value counts
+// too, because a test uses one to replace the app's secret.
 func (v values) hasKeyForJWTs() bool {
 	for name := range v {
 		if keyForJWTs.MatchString(name) {

@@ -32,7 +32,8 @@ func checkDatabases(ctx context.Context, w io.Writer, cfg *config.Config) error 
 	if cfg.PostgresOutbox {
 		reader := stores.OutboxReader(cfg)
 		if errors.Join(errs...) != nil {
-			// The outbox's line for adopt_store builds on that of the store, so it must wait.
+			// The value of adopt_store that the outbox would advise builds on the value that the
+			// store advises. So the outbox's environment is checked only once the store has passed.
 			reader.Secrets = nil
 		}
 		errs = append(errs, report.check(ctx, "outbox", func(ctx context.Context) ([]store.Finding, error) {

@@ -20,7 +20,8 @@ func startCrowd(ctx context.Context, a *auction, nodeAddr string) {
 	}
 
 	go repeat(ctx, time.Second, func(context.Context) error {
-		a.db.addBid(randomGuest(), a.db.highestBid().Amount+1+rand.N(5)) // A guest accepts a refusal.
+		// A guest ignores a refusal.
+		a.db.addBid(randomGuest(), a.db.highestBid().Amount+1+rand.N(5))
 		return nil
 	})
 

@@ -1,5 +1,5 @@
-// Room is a live auction with comments, a price, bids and a simulated crowd. It starts its own node.
-// Run it with "make room". The guide docs/start/live-room.md explains it.
+// Room is a live auction with comments, a price, bids and a simulated crowd. It starts its own
+// node. Run it with "make room". The guide docs/start/live-room.md explains it.
 package main
 
 import (

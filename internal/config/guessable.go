@@ -124,7 +124,8 @@ var (
 	changeMe = regexp.MustCompile(`(?i)(change|replace)[ _.-]*(me|this|it|(in|for|before)[ _.-]*prod)`)
 	// "<YOUR_JWT_SECRET_HERE>"
 	inBrackets = regexp.MustCompile(`^<[\pL\d_ ,.:/'()-]+>$`)
-	// The secrets in our manual and samples (see TestSecretsOfSamplesAreRefused), and that of jwt.io
+	// These are the secrets in our manual and samples (see TestSecretsOfSamplesAreRefused), and the
+	// sample secret of jwt.io.
 	knownSample = regexp.MustCompile(`^((JWT_)?SECRET|a long secret|the previous secret|a-string-secret-at-least-256-bits-long)$`)
 )
 

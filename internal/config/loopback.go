@@ -4,7 +4,8 @@ package config
 // key for JWTs expects the tokens to decide who reads what. With "none", any valid token would
 // read every ordinary key through a proxy.
 func (c *Config) defaultAuth() string {
-	// A file that cannot be read counts too, or the refusal would also advise opening the node.
+	// A secret file counts even if it cannot be read. Otherwise the error about that file would
+	// come with the advice to open the node.
 	hasKey := c.HasJWT() || c.JWTSecretFile != "" || c.SubJWTSecretFile != ""
 	if hasKey && !c.PublicWithoutAuth {
 		return "token"

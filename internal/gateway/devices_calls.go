@@ -3,9 +3,9 @@ package gateway
 import "gopush/internal/message"
 
 // A pong acknowledges all keys of a connection, so a client that drops the messages of some keys
-// sends a receipt for each of the others. Such a receipt takes the place of a pong: it needs no call
-// of the store, and is written together with those of all other clients. One broadcast would
-// otherwise cost several calls for each subscriber.
+// sends a receipt for each of its other keys. Such a receipt takes the place of a pong: it needs no
+// call to the store, and is written together with the receipts of all other clients. One broadcast
+// would otherwise cost several calls for each subscriber.
 
 // AwaitReceipts lets Confirm move the position of the device of j, which has begun the subscription
 // without Join.Pongs. It must be called from Protocol.Joined.
@@ -24,8 +24,8 @@ func (s Subscription) AwaitReceipts(j *Join) {
 }
 
 // Confirm moves the position of the subscription's device to id, and reports whether that has
-// settled the receipt. It has not if the subscription has not reached id, for example because the
-// client has read that message from the history.
+// settled the receipt. The result is false if the subscription has not reached id, for example
+// because the client has read that message from the history.
 //
 // Like a pong, the receipt has no effect after the end of the subscription, or after
 // Gateway.StopAcknowledging.

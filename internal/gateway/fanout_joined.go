@@ -6,9 +6,10 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// A short message hardly shrinks if it is compressed alone, but the comments of a busy room together
-// shrink to a third. If a protocol allows it, the short messages of a fan-out pass therefore share a
-// WebSocket frame, which is compressed once for all subscribers that get exactly these messages.
+// A short message hardly shrinks if it is compressed alone, but the comments of a busy room
+// together shrink to a third. If a protocol allows it, the short messages of a fan-out pass
+// therefore share a WebSocket frame, which is compressed once for all subscribers that get exactly
+// these messages.
 //
 // A long message keeps its own frame, because that is already compressed. So a joined frame holds
 // at most maxPassMessages times minCompressedBytes, which is 128 KiB. Some clients refuse a frame
@@ -19,17 +20,17 @@ type Joinable interface {
 	Encoding
 	// AppendSeparator appends what must stand between the messages in dst and a further one.
 	AppendSeparator(dst []byte) []byte
-	// JoinsFor reports whether the client may get joined frames. It is called for each write of such
-	// frames, so it must be quick.
+	// JoinsFor reports whether the client may get joined frames. It is called for each write of
+	// such frames, so it must be quick.
 	JoinsFor(s Session) bool
 }
 
 // joined marks the variant of joined frames.
 const joined variant = 1 << kindShift
 
-// A compression costs as much CPU time as ten writes, and more for each message. The shorter writes
-// make up for that only if the pass has enough subscribers and deliveries. With a send_interval, the
-// saved writes pay for it.
+// Compressing a frame costs as much CPU time as ten writes, and more for each message in it. The
+// shorter writes make up for that cost only if the pass has enough subscribers and deliveries. With
+// a send_interval, the writes that the interval saves make up for it.
 const (
 	minJoiningAudience             = 128
 	minJoiningDeliveries           = 2000
@@ -46,8 +47,8 @@ func (fo *fanout) PaysToJoin(l *loop, set *subscriberSet, pass *fanoutPass, audi
 	return isLarge || fo.sendIntervalOf(l, set) > 0
 }
 
-// Joined returns the frames for c, which gets all of the frames f of the pass. The result is f, or
-// has the same messages in fewer frames. It is only good for sending all of its bytes.
+// Joined returns the frames to send to c, which must be due to get all the frames f of the pass.
+// The result is f, or has the same messages in fewer frames. The caller must send the result whole.
 func (fo *fanout) Joined(l *loop, c *conn, set *subscriberSet, pass *fanoutPass, f *frames) *frames {
 	if !pass.joins || flags(f.variant)&deflates == 0 {
 		return f

@@ -195,7 +195,8 @@ func TestPauseAfterJoinedFramesIsTheirShareOfPass(t *testing.T) {
 		{0, 40 * time.Millisecond, 0},
 		{25, 40 * time.Millisecond, 10 * time.Millisecond},
 		{100, 40 * time.Millisecond, 40 * time.Millisecond},
-		{200, 40 * time.Millisecond, 40 * time.Millisecond}, // Subscribers have left during the pass.
+		// Subscribers have left during the pass.
+		{200, 40 * time.Millisecond, 40 * time.Millisecond},
 		{100, minPassForPause - 1, 0},
 		{100, time.Hour, maxJoinedPause},
 	} {

@@ -9,22 +9,22 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// Output cannot be taken back from a socket, and the kernel accepts twenty seconds' worth for a slow
-// phone. So a skippable message is written only while the unacknowledged output is less than a
+// Output cannot be taken back from a socket, and the kernel accepts twenty seconds' worth for a
+// slow phone. So a skippable message is written only while the unacknowledged output is less than a
 // window: a small base, plus what the link has carried in about the last second. Whatever is sent
 // next then waits for little more than that second. On a fast link, the window grows with each
 // round trip, as that of TCP does.
 //
 // A proxy acknowledges output that the client will not get for half a minute. So a WebSocket behind
-// a proxy gets ping frames, each with the number of bytes before it. The client's pong frame returns
-// that number, and replaces TCP's acknowledgement. An HTTP response has no such means.
+// a proxy gets ping frames, each with the number of bytes before it. The client's pong frame
+// returns that number, and replaces TCP's acknowledgement. An HTTP response has no such means.
 //
 // A lower TCP_NOTSENT_LOWAT would not do, because the kernel adds up to 64 KiB to its last unsent
 // packet regardless of that limit.
 
 const (
-	// linkPeriod is the time over which the bytes that a link carries are summed. It must exceed the
-	// round-trip time, or the window could not fill the link.
+	// linkPeriod is the time over which the bytes that a link carries are summed. It must exceed
+	// the round-trip time, or the window could not fill the link.
 	linkPeriod = time.Second
 	// baseWindow is the window of an idle link. It is also how many bytes a connection gets at most
 	// between two measurements, so that the system calls are rare.
@@ -36,8 +36,8 @@ const (
 	slowShare = 0.7
 	// minPingedBytes is the least output between two ping frames. It must be below slowBaseWindow.
 	minPingedBytes = 2 << 10
-	// firstPongTimeout is the time after which a client that has answered no ping frame is judged by
-	// TCP's acknowledgements again. It would otherwise miss all skippable messages.
+	// firstPongTimeout is the time after which a client that has answered no ping frame is judged
+	// by TCP's acknowledgements again. It would otherwise miss all skippable messages.
 	firstPongTimeout = 10 * time.Second
 	// slowPeriod is how long a link counts as slow after a message was skipped.
 	slowPeriod = 10 * time.Second
@@ -50,7 +50,7 @@ type link struct {
 	carried    float64       // bytes that have arrived in about the last linkPeriod
 	slowUntil  time.Duration
 
-	written        uint64        // bytes that the socket has got; between measurements, a lower bound
+	written        uint64        // bytes written; a lower bound between measurements
 	pinged, ponged uint64        // the numbers in the last ping frame and pong frame
 	usesPongsUntil time.Duration // 0 before the first ping, and unlimited after the first pong
 }
@@ -85,7 +85,7 @@ func (sp *slowPolicies) linkOf(c *conn) *link {
 	return k
 }
 
-// Forget is called when c is removed from the loop.
+// Forget discards what is known about the link of c. It is called when c is removed from the loop.
 func (sp *slowPolicies) Forget(c *conn) {
 	sp.links = without(sp.links, c.index)
 	if int(c.index) < len(sp.used) {
@@ -115,7 +115,7 @@ func (sp *slowPolicies) measureRoom(l *loop, c *conn, now time.Duration) int {
 		withDescriptor(s.socket, func(fd int32) { p = poll.ProgressOf(fd) })
 	}
 	if !p.IsKnown {
-		return maxWrite // Only a queue reveals a slow link then.
+		return maxWrite // Only an output queue can then reveal a slow link.
 	}
 
 	written, arrived, inTransit := p.Acknowledged+uint64(p.Unacknowledged), p.Acknowledged, p.Unacknowledged
@@ -139,8 +139,8 @@ func (sp *slowPolicies) measureRoom(l *loop, c *conn, now time.Duration) int {
 
 	room := min(k.window(now)-inTransit, maxWrite)
 	if k.isSlow(now) && k.pinged > 0 {
-		// A proxy may turn one write into one TLS record, which the client can only read whole. With
-		// the entire window in it, the link would then be idle until the pong arrives.
+		// A proxy may turn one write into one TLS record, which the client can only read whole.
+		// With the entire window in it, the link would then be idle until the pong arrives.
 		room = min(room, k.window(now)/3)
 	}
 	return room

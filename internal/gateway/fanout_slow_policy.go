@@ -12,16 +12,16 @@ import (
 //
 //	close   none; above max_pending_bytes or max_pending_messages, the connection is closed
 //	drop    unstored messages
-//	latest  unstored messages but the newest; with recovery = "cache", stored ones but the newest too
+//	latest  unstored messages but the newest; with recovery = "cache", older stored ones too
 //
 // Such skippable messages must not delay or displace other output. So they are written only while
 // the link has room (fanout_slow_link.go), and are otherwise deferred (fanout_slow_deferred.go). A
 // fast client gets a whole burst that way, because the link takes it within maxDeferral. A slow one
 // misses the messages that have waited for longer.
 //
-// Other stored messages are never skipped. If one does not fit into the output queue, the connection
-// is closed, or it switches to catch-up if its protocol can resume. It then reads the rest from the
-// store once its pending output has been written, like a client that reconnects.
+// Other stored messages are never skipped. If one does not fit into the output queue, the
+// connection is closed, or it switches to catch-up if its protocol can resume. It then reads the
+// rest from the store once its pending output has been written, like a client that reconnects.
 
 const (
 	// maxDeferral is how long a skippable message waits for room. It leaves a fast link the time to
@@ -35,7 +35,8 @@ const (
 	// at the start of a burst and while the link keeps up, and long for the clients that stay slow.
 	minDeferredPause = 5 * time.Millisecond
 	maxDeferredPause = 200 * time.Millisecond
-	// pausePerWaiting keeps the search for connections that are due at about a percent of a processor.
+	// pausePerWaiting lengthens the pause for each waiting connection, so that the search for the
+	// connections that are due takes about one percent of a processor.
 	pausePerWaiting = 2 * time.Microsecond
 )
 
@@ -74,9 +75,9 @@ func rulesFor(l *loop, c *conn, s *subscription, p *namespace.Policy) slowRules 
 	return slowRules{keepsNewest: true, skipsStored: p.Cache && s.kinds&pattern == 0 && !readsStream}
 }
 
-// Intercept applies the policy of the key to pass.current[first:], whose frames are in f. If it
-// returns false, the caller must send these messages to c. The argument "before" is the message ID
-// up to which c already has all stored messages.
+// Intercept applies the policy of the key to pass.current[first:], whose frames are in f, and
+// reports whether it has handled these messages. If it has not, the caller must send them to c. The
+// argument "before" is the message ID up to which c already has all stored messages.
 func (sp *slowPolicies) Intercept(l *loop, c *conn, s *subscription, pass *fanoutPass, f *frames, first int, before int64) bool {
 	policy, q := l.subs.Set(s.ref).pass.policy, c.deferredOf(s.ref)
 	if q == nil && policy.SlowConsumers == namespace.SlowClose {
@@ -254,12 +255,13 @@ func (sp *slowPolicies) trim(l *loop, c *conn, q *deferredQueue, now time.Durati
 	}
 }
 
-// fateOfOldest decides about the oldest message of q. The argument "bytes" is the size of all the
-// connection's deferred messages, and "limit" is the limit on that size.
+// fateOfOldest returns the fate of the oldest message of q. The argument "bytes" is the size of all
+// the connection's deferred messages, and "limit" is the limit on that size.
 func (q *deferredQueue) fateOfOldest(now time.Duration, isSlow bool, bytes, limit int) fate {
 	m := q.oldest()
 
-	// The newest message waits for any length of time. Those of all keys have a limit of their own.
+	// The newest message may wait for any length of time. The newest messages of all keys together
+	// have a separate size limit.
 	isNewest := q.keepsNewest && q.hasOne() && q.isSkippable(m)
 	if isNewest && bytes <= 2*limit {
 		return waits
@@ -303,9 +305,9 @@ func skipOldest(l *loop, c *conn, q *deferredQueue) {
 	}
 }
 
-// sendNext is like sendOldest, but sends the whole oldest pass of q if its joined frames need little
-// more than the given room. Without compression, a link that could carry all messages might never
-// catch up.
+// sendNext is like sendOldest, but sends the whole oldest pass of q if its joined frames need
+// little more than the given room. Without compression, a link that could carry all messages might
+// never catch up.
 func sendNext(l *loop, c *conn, q *deferredQueue, room int) (size int) {
 	s, set, part := l.subs.BySet(c, q.ref), l.subs.Set(q.ref), q.parts[0]
 	isWhole := part.next == 0 && s.kinds&liveKinds != 0 && q.oldest().ID > s.seen

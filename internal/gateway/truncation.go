@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// A truncated response has chunks, but no last one, so its client takes its end for an error.
+// A truncated response is chunked, but lacks the last chunk, so the client treats its end as an
+// error.
 
 // truncationPause is the time between the last bytes of a truncated response and the end of its
-// connection. At the error, browsers discard the bytes that the page has not read yet, and those
-// have the disconnect notice.
+// connection. When the error occurs, browsers discard the bytes that the page has not read yet, and
+// those bytes contain the disconnect notice.
 const truncationPause = 100 * time.Millisecond
 
 // Truncating is a Session.State whose connection may carry a truncated response.

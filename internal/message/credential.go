@@ -11,8 +11,8 @@ import (
 // zero value belongs to a client that has proved nothing.
 type Credential struct {
 	Kind CredentialKind
-	// AllowsPublish means that a KeyJWT or an answer of the subscribe hook has "allow": ["pub"]. The
-	// access rules decide whether that has an effect.
+	// AllowsPublish means that a KeyJWT or an answer of the subscribe hook has "allow": ["pub"].
+	// The access rules decide whether that has an effect.
 	AllowsPublish bool
 
 	Signer Signer // of the JWT on which the credential is based, or 0

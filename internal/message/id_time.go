@@ -18,9 +18,9 @@ func unitOfTime(n int64) string {
 	return ""
 }
 
-// CheckNotTime returns an error that matches ErrNotIssued if a Unix time stands where the ID of one
-// of a key's messages belongs. The parameter "oldest" is the ID of the key's oldest stored message,
-// or 0. It tells such a mistake from a low ID that a backend has chosen with XADD.
+// CheckNotTime returns an error that matches ErrNotIssued if id, which should be the ID of one of a
+// key's messages, is a Unix time. The parameter "oldest" is the ID of the key's oldest stored
+// message, or 0. It distinguishes such a mistake from a low ID that a backend has chosen with XADD.
 func CheckNotTime(id, oldest int64) error {
 	const lowestAssigned = 1e16 // the year 2001
 	if oldest >= lowestAssigned && unitOfTime(id) != "" {

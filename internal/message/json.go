@@ -130,8 +130,8 @@ func appendObject(dst, payload []byte) ([]byte, error) {
 
 // appendValue appends payload as compact JSON. It removes white space between tokens, and leaves
 // numbers, escapes and repeated members unchanged. If the payload is not a single JSON value, or is
-// nested deeper than MaxDepth levels, it is appended as a string. isUTF8 means that payload is known
-// to be UTF-8.
+// nested deeper than MaxDepth levels, it is appended as a string. isUTF8 means that payload is
+// known to be UTF-8.
 func appendValue(dst, payload []byte, isUTF8 bool) []byte {
 	if !mayBeJSON(payload) {
 		return appendString(dst, payload, isUTF8)

@@ -10,7 +10,8 @@ import (
 // backlogCheckInterval is how often a node checks whether a reported backlog is gone.
 const backlogCheckInterval = 10 * time.Second
 
-// watchBacklog ends the problem group_backlog_long for a key that gets no further push.
+// watchBacklog periodically rechecks the problem group_backlog_long, so that the problem also ends
+// for a key that gets no further push.
 func (s *storage) watchBacklog(ctx context.Context) {
 	for range sleep.Ticks(ctx, backlogCheckInterval) {
 		ctx, cancel := context.WithTimeout(ctx, backlogCheckInterval)

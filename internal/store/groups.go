@@ -77,7 +77,8 @@ type Groups interface {
 	Consumers(ctx context.Context, key, group string) ([]message.Consumer, error)
 }
 
-// LagSkipper is implemented by a store that serves nobody else while it counts the lag of a group.
+// LagSkipper is implemented by a store that blocks all other calls while it counts the lag of a
+// group.
 type LagSkipper interface {
 	// GroupsWithoutLag is like GroupsOf, but each Lag is -1.
 	GroupsWithoutLag(ctx context.Context, key string) ([]message.Group, error)
@@ -91,7 +92,8 @@ func PeekGroups(ctx context.Context, s Groups, key string) ([]message.Group, err
 	return s.GroupsOf(ctx, key)
 }
 
-// estimateLag returns the lag of g. If that is unknown, the result may be too high.
+// estimateLag returns the lag of g. If g.Lag is unknown, the result is an estimate that may be too
+// high.
 func (i *Info) estimateLag(g *message.Group) int {
 	switch {
 	case g.Lag >= 0:

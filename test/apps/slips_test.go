@@ -154,7 +154,8 @@ func (s *slipSite) refusalOf(p timeParameter, value string) string {
 		s.T.Fatal(err)
 	}
 	defer response.Body.Close()
-	if response.StatusCode == http.StatusOK && (words[0] == "GET" || words[1] == "/v1/live") { // A subscription would not end.
+	// A subscription would not end.
+	if response.StatusCode == http.StatusOK && (words[0] == "GET" || words[1] == "/v1/live") {
 		return ""
 	}
 	text, _ := io.ReadAll(response.Body) // A short text fails the check.
@@ -240,8 +241,8 @@ func TestDurationInExpireAtGetsItsCause(t *testing.T) {
 	}
 }
 
-// A backend's base URL may have the wrong port, lack a prefix or have one too many, and its code may
-// add the wrong path or none.
+// A backend's base URL may have the wrong port, lack a prefix or have one too many, and its code
+// may add the wrong path or none.
 func TestWrongURLsOfBackendsSayWhereToPush(t *testing.T) {
 	t.Parallel()
 	const apiKey = "a-long-secret-of-the-backend-0123456789"

@@ -37,7 +37,8 @@ type failureCase struct {
 	proxy    []reply  // what a proxy does with each request; the last element repeats
 	retries  bool     // the failure ends by itself, so the SDK gets the time for retries
 
-	// want is "ok" or the code of the error. After a failed batch, the outcomes of the messages follow.
+	// want is "ok" or the code of the error. After a failed batch, the outcomes of the messages
+	// follow.
 	want   string
 	stored int // the messages that the key has afterwards; checked for pushes
 }

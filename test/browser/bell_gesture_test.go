@@ -213,7 +213,8 @@ func TestBellIgnoresAClickOnARowThatHasJustMoved(t *testing.T) {
 		archive.hover()
 		p.site.push("news:1", "d")
 		p.awaitRows("*d *c *b *a")
-		p.spotOf(p.root + `.querySelector("[aria-label=Archive]")`) // The new row has stopped moving.
+		// This waits until the new row has stopped moving.
+		p.spotOf(p.root + `.querySelector("[aria-label=Archive]")`)
 		archive.click(1)
 		p.evaluate("clock += 501")
 		p.site.push("news:1", "e")

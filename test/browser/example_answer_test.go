@@ -78,7 +78,8 @@ func (m *mockModel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// modelEnds lists the ways in which a model ends an answer without an error. Its keys are questions.
+// modelEnds lists the ways in which a model ends an answer without an error. Its keys are
+// questions.
 func modelEnds() map[string]struct{ text, reason string } {
 	return map[string]struct{ text, reason string }{
 		"too long":  {"1 2 3 ", "length"},

@@ -152,7 +152,8 @@ func TestBoardExampleKeepsTypedText(t *testing.T) {
 		p.awaitField("[name=text]", "Half a thought")
 
 		// The user clicks twice, and writes on while the response is on its way.
-		// Send may be where Delete was. The mouse moves there twice, so that the click counts as aimed.
+		// The button Send may be where Delete was. The mouse moves there twice, so that the click
+		// counts as aimed.
 		network.Hold()
 		p.moveTo("Send")
 		p.spotOf(`document.querySelector("#comments .primary")`).doubleClick()

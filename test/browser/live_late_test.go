@@ -59,7 +59,8 @@ func TestLivePageStartsWhenTheNodeIsBack(t *testing.T) {
 		p.awaitLiveText("p", "second")
 		p.expectValue(`getComputedStyle($("#live"), "::after").content`, "none")
 
-		// The user has clicked before the element's start, so the page must not reload for a widget.
+		// The user has clicked before the element's start, so the page must not reload for a
+		// widget.
 		s.change("</ul>", `<li id="row-1"></li></ul>`)
 		p.awaitLive(`$("#row-1") && window.isOld && $("hr")`)
 		if !c.isLong {

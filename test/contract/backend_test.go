@@ -153,7 +153,7 @@ type flaw struct {
 	user        string        // the default is a new user
 	otherKey    bool          // the credential is for another key
 	listsKey    bool          // the connection token or the connect hook lists the key, on any path
-	lacksAllow  bool          // the credential does not allow publishing; see contract.Path.NeedsAllow
+	lacksAllow  bool          // the credential cannot publish; see contract.Path.NeedsAllow
 }
 
 // credential returns a credential of the given kind for a new user.

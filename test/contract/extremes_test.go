@@ -33,9 +33,9 @@ const (
 	extremeUser = "extreme"
 )
 
-// The test stores values at each limit of size and nesting, and values with odd bytes. It then reads
-// their keys in every way. Each read must succeed, must be text that other languages can parse, and
-// must reach the ordinary message behind the extreme ones.
+// The test stores values at each limit of size and nesting, and values with odd bytes. It then
+// reads their keys in every way. Each read must succeed, must be text that other languages can
+// parse, and must reach the ordinary message behind the extreme ones.
 func TestWhateverWasAcceptedCanBeRead(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -149,7 +149,8 @@ func (x *extremes) fillRooms() map[string]*room {
 	return rooms
 }
 
-// tryPush sends a request that the node may refuse, but only with a cause.
+// tryPush sends a request, and fails the test unless the node accepts it or refuses it with the
+// status 400.
 func (x *extremes) tryPush(path, body string, headers ...string) {
 	x.t.Helper()
 	if a := testkit.DoHTTP(x.t, "POST", x.node().AdminURL(path), body, headers...); a.Status/100 != 2 && a.Status != 400 {
@@ -417,7 +418,8 @@ func (x *extremes) readAsClient(c *cell, rooms map[string]*room) {
 		large.prepare()
 		client := large.newUser()
 		client.Ask()
-		// A reply of the Centrifuge protocol has a limit. The client then reads the history in pages.
+		// A reply of the Centrifuge protocol has a limit. The client then reads the history in
+		// pages.
 		testkit.Eventually(x.t, "the client gets past the largest messages", func() bool {
 			return client.Has(large.latest.Text) || p.Protocol == contract.Centrifuge && client.HasGapNotice()
 		})

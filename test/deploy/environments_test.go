@@ -71,7 +71,8 @@ func TestAdoptedCopyDoesNotAdmitStagingToProduction(t *testing.T) {
 	duplicate := shared.NewDatabase()
 	const script = `"$0/pg_dump" "$1" | "$0/psql" -Xq -v ON_ERROR_STOP=1 "$2"`
 	testkit.RunToEnd(t, exec.Command("sh", "-c", script, server.NeedPostgres(t), original.URL(), duplicate.URL()))
-	expectVerdict(t, 0, "store (postgres) works", environment("production", on(duplicate)...)...) // The store has moved.
+	// The store has moved.
+	expectVerdict(t, 0, "store (postgres) works", environment("production", on(duplicate)...)...)
 
 	expectVerdict(t, 1, "adopt_store =", environment("staging", on(duplicate)...)...)
 	adoption := adoptionIn(expectRefusal(t, "the store has been used with", environment("staging", on(duplicate)...)...))

@@ -122,7 +122,8 @@ func testManualAfterDeb(t *testing.T, deb string) {
 func testAuthOfPackages(t *testing.T, deb, rpm string) {
 	testenv.Program(t, "rpm")
 	const (
-		shipped = "cp /given/gopush.toml /etc/gopush/gopush.toml" // as a release before 0.14.0 has left it
+		// This command leaves the file as a release before 0.14.0 did.
+		shipped = "cp /given/gopush.toml /etc/gopush/gopush.toml"
 		useData = "mkdir -p /var/lib/gopush"
 	)
 	for name, p := range map[string]struct{ install, remove string }{

@@ -11,7 +11,8 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// addJobs creates the group "workers" if a key lacks it, adds jobs to the key, and returns its length.
+// addJobs creates the group "workers" if a key lacks it, adds jobs to the key, and returns its
+// length.
 func addJobs(t *testing.T, c *redis.Client, key string, count int) int64 {
 	t.Helper()
 	if err := c.XGroupCreateMkStream(t.Context(), key, "workers", "$").Err(); err != nil && !redis.HasErrorPrefix(err, "BUSYGROUP") {

@@ -22,12 +22,13 @@ const (
 	// The publishers of a turn stop after roomTime, also if the server has fallen behind.
 	roomTime       = 3 * time.Second
 	roomPublishers = 20
-	// roomReaders viewers decode their comments as they arrive, to measure the latency. The others
-	// record their input, and check it after the turn.
+	// roomReaders is the number of viewers that decode their comments as they arrive, to measure
+	// the latency. The other viewers record their input, and check it after the turn.
 	roomReaders = 12
 	// recordedBytes is about the most that a comment takes in a viewer's record.
 	recordedBytes = 224
-	// roomInterval is the send_interval of gopush-interval, and the Centrifuge library's WriteDelay.
+	// roomInterval is the send_interval of gopush-interval, and the Centrifuge library's
+	// WriteDelay.
 	roomInterval = "100ms"
 )
 

@@ -79,7 +79,8 @@ func (r *rig) connectViewer(s *subject, user, key string) (*viewer, error) {
 	}
 	client := &http.Client{Transport: &http.Transport{DialContext: dial, TLSClientConfig: r.clientTLS()}}
 	options := &websocket.DialOptions{HTTPClient: client, CompressionMode: websocket.CompressionContextTakeover}
-	// A viewer stands for a page. Elsewhere, centrifuge-js gets no joined frames.
+	// The node sends joined frames to centrifuge-js only in browsers, so a viewer sends a browser's
+	// User-Agent.
 	options.HTTPHeader = http.Header{"User-Agent": {"Mozilla/5.0"}}
 
 	var err error
@@ -108,8 +109,8 @@ func (r *rig) connectViewer(s *subject, user, key string) (*viewer, error) {
 
 var errWrongComment = errors.New("a comment is lost, duplicated or reordered")
 
-// A transcript checks the comments that one viewer gets. Each publisher sends every
-// roomPublishers-th comment, and only its own comments have an order.
+// A transcript checks the comments that one viewer gets. The publishers take the comment numbers in
+// turn, and only the comments of the same publisher must arrive in order.
 type transcript struct {
 	counts [roomPublishers]int // number of comments from each publisher
 	total  int

@@ -84,7 +84,8 @@ export function drawOutbid(data) {
 
 /** @param {() => Promise<unknown>} dismiss */
 export function onDismiss(dismiss) {
-  byID("dismiss").onclick = () => dismiss().catch(() => {}); // After a failure, the message returns.
+  // After a failure, the message returns.
+  byID("dismiss").onclick = () => dismiss().catch(() => {});
 }
 
 /** @param {(amount: string) => Promise<string>} bid returns the text for the user */

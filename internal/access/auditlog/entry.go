@@ -34,7 +34,7 @@ func (e *Entry) formatID() string { return strconv.FormatInt(e.Time.UnixMicro(),
 
 // parseID returns an entry with the time and node in id. ok is false if id is malformed.
 func parseID(id string) (e Entry, ok bool) {
-	const microsDigits = 15 // A date or a Unix time in seconds is no ID.
+	const microsDigits = 15 // This rules out a date or a Unix time in seconds.
 	micros, node, hasNode := strings.Cut(id, "-")
 	n, err := strconv.ParseInt(micros, 10, 64)
 	return Entry{Time: time.UnixMicro(n), Node: node}, err == nil && hasNode && len(micros) >= microsDigits

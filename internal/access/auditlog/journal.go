@@ -195,14 +195,14 @@ func (j *Journal) rotate(root *os.Root) error {
 // ErrID is returned by Find for a malformed entry ID.
 var ErrID = errors.New("this is not the ID of an entry")
 
-// A Query selects entries. Its empty fields select all.
+// A Query selects entries. An empty field matches every entry.
 type Query struct {
 	Key, User string
 	// OwnersOf returns the users for whom a key is reserved. An action on such a key concerns them
 	// too. It may be nil.
 	OwnersOf func(key string) []string
-	// After selects the entries that follow the entry with this ID. That entry may belong to another
-	// node, or may no longer exist.
+	// After selects the entries that follow the entry with this ID. That entry may belong to
+	// another node, or may no longer exist.
 	After string
 	Limit int
 }

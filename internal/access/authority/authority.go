@@ -96,7 +96,7 @@ func (a *Authority) Grant(r grant.Request) (_ grant.Grant, err error) {
 	return grant.New(a, r), nil
 }
 
-// Refusal returns the error for r, which the verdict v refuses.
+// Refusal returns the error for the request r, which the verdict v has refused.
 func (a *Authority) Refusal(r grant.Request, v auth.Verdict) error {
 	access := a.Access()
 	err := access.Refusal(r.Key, v)

@@ -142,8 +142,9 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 	return err
 }
 
-// warnAboutDuration logs an expire_at that is too small to be a time. Access ends nevertheless, as
-// for any time in the past, because a backend may also use such a number to end it.
+// warnAboutDuration logs a warning if expire_at is too small to be a Unix time. Access ends
+// nevertheless, as for any time in the past, because a backend may also use such a number to end
+// access on purpose.
 func (c *Client) warnAboutDuration(kind Kind, r *result) {
 	if r != nil && r.ExpireAt.LooksLikeDuration() && c.hooks[kind].failureLog.Allow(time.Second) {
 		c.log.Warn("a hook's expire_at looks like a duration, so access ends immediately; give seconds since 1970",

@@ -87,10 +87,10 @@ func ParseSeconds(text string) (time.Duration, bool) {
 	return time.Duration(math.Ceil(seconds)) * time.Second, true
 }
 
-// CheckNotTime returns an error if the duration with the given name is a Unix time by its size:
-// 1.6 to 1.99 billion seconds, or the years 2020 to 2032. The range is fixed, so that a request that
-// works today keeps working, and it leaves out the usual numbers for "never", such as 50 years,
-// 1999999999 and 1<<31 - 1.
+// CheckNotTime returns an error if d, the duration with the given name, is so large that it must be
+// a Unix time: 1.6 to 1.99 billion seconds, or the years 2020 to 2032. The range is fixed, so that
+// a request that works today keeps working. It leaves out the usual numbers for "never", such as 50
+// years, 1999999999 and 1<<31 - 1.
 func CheckNotTime(name string, d time.Duration) error {
 	if seconds := int64(d / time.Second); 1.6e9 <= seconds && seconds < 1.99e9 {
 		return fmt.Errorf("%s counts seconds from now, but %d looks like a Unix time; subtract the current time", name, seconds)

@@ -37,8 +37,8 @@ func TestNames(secret string) (prefix, schema string) {
 	return "gopush:" + name + ":", "gopush_" + name
 }
 
-// RemoveTestData removes the prefix or the schema of a test node that has closed its store. It
-// does nothing for any other node, or if the name is not that of TestNames.
+// RemoveTestData removes the prefix or the schema of a test node that has closed its store. It does
+// nothing for any other node, or if the prefix or schema is not the one that TestNames returns.
 func RemoveTestData(ctx context.Context, cfg *config.Config) (err error) {
 	if !IsTestNode(cfg) {
 		return nil

@@ -24,9 +24,9 @@ type environment struct {
 	db   *pg.DB
 	node func() fingerprints.Node
 
-	// isAdmitted stays true, because a running node may replace all its secrets.
+	// isAdmitted is never reset, because a running node may replace all its secrets.
 	isAdmitted atomic.Bool
-	failures   atomic.Int64 // after each, the database may have been restored or recreated
+	failures   atomic.Int64 // after a failure, the database may have been restored or recreated
 }
 
 // check returns an error that matches store.ErrIncompatible if the outbox belongs to another

@@ -12,8 +12,8 @@ import (
 
 // Libraries such as fetch-event-source and r3labs/sse reconnect only after an error. If the end of
 // the connection ended the body, even a crash of the node would look like a complete response to
-// them. So an event stream over HTTP/1.1 has chunks, and never gets the last one (RFC 9112, sections
-// 7.1 and 8).
+// them. So an event stream over HTTP/1.1 has chunks, and never gets the last one (RFC 9112,
+// sections 7.1 and 8).
 //
 // JSON lines and live pages have no such libraries. A live page's poll must also be complete, or a
 // proxy that holds it back would discard it.

@@ -33,8 +33,8 @@ func Addresses(url string) []string {
 	return slices.Compact(addresses)
 }
 
-// Place returns a text that differs for any two schemas, or "" if the URL is invalid. It includes
-// the role, by which some poolers choose the server.
+// Place returns a text that identifies the schema with its database and servers, or "" if the URL
+// is invalid. The text includes the role, because some poolers choose the server by the role.
 func (c Config) Place() string {
 	u, err := parseURL(c.URL)
 	if err != nil {

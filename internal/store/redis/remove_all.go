@@ -32,7 +32,8 @@ func removeMatching(ctx context.Context, master rueidis.Client, pattern string) 
 			return err
 		}
 		var commands []rueidis.Completed
-		for _, name := range page.Elements { // One command cannot cover several slots of a Redis Cluster.
+		// One command cannot cover several slots of a Redis Cluster.
+		for _, name := range page.Elements {
 			commands = append(commands, master.B().Del().Key(name).Build())
 		}
 		for _, result := range master.DoMulti(ctx, commands...) {

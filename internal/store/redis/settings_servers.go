@@ -16,7 +16,7 @@ import (
 // A candidate is what a server that is or can become a master has said about itself.
 type candidate struct {
 	address string
-	// settings has the names of redis.conf, and lacks what the server's host hides.
+	// settings uses the names of redis.conf. It lacks the settings that the server's host hides.
 	settings     map[string]string
 	isReplica    bool
 	hidesConfig  bool // the server does not show with CONFIG GET whether it saves its data
@@ -63,7 +63,8 @@ func (p *pool) askCandidates(ctx context.Context) ([]candidate, error) {
 	return all, nil
 }
 
-// askCandidate fails if the server does not answer. A refused command is an answer.
+// askCandidate returns the settings and the role of one server. It returns an error if the server
+// does not answer, but not if the server refuses a command.
 func (p *pool) askCandidate(ctx context.Context, address string, server rueidis.Client) (candidate, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -107,8 +108,8 @@ func parseInfoFields(sections []rueidis.RedisResult) map[string]string {
 	return fields
 }
 
-// listsReplica reports whether the reply to CLUSTER SHARDS lists a replica. If the host refuses that
-// command, monitor.UnawaitedReplicas reports the replicas.
+// listsReplica reports whether the reply to CLUSTER SHARDS lists a replica. If the host refuses
+// that command, monitor.UnawaitedReplicas reports the replicas.
 func listsReplica(reply rueidis.RedisResult) bool {
 	shards, _ := reply.ToArray()
 	return slices.ContainsFunc(shards, func(shard rueidis.RedisMessage) bool {
@@ -120,7 +121,8 @@ func listsReplica(reply rueidis.RedisResult) bool {
 }
 
 // listSentinelReplicas returns the addresses of the connected replicas if the master is found
-// through Sentinel. It asks the master, as the Sentinels do, because gopush's user may not ask them.
+// through Sentinel. It asks the master, as the Sentinels do, because gopush's user may not ask the
+// Sentinels.
 func (p *pool) listSentinelReplicas(ctx context.Context) (addresses []string) {
 	if p.Mode() != rueidis.ClientModeSentinel {
 		return nil

@@ -32,8 +32,8 @@ type Path struct {
 	UsesStreams bool
 	// IsServerSide means that the client's connection token or the connect hook must name the key.
 	IsServerSide bool
-	// NeedsAllow means that the right comes from "allow": ["pub"] in the token for the key, or in the
-	// answer of the subscribe hook, and not from a namespace.
+	// NeedsAllow means that the right comes from "allow": ["pub"] in the token for the key, or in
+	// the answer of the subscribe hook, and not from a namespace.
 	NeedsAllow bool
 	// IsPoll means that the subscription is a request that ends with its first message.
 	IsPoll bool

@@ -9,8 +9,8 @@ func AppendFrame(dst []byte, op Op, compressed bool, payload []byte) []byte {
 	return append(dst, payload...)
 }
 
-// PayloadOf returns the arguments "payload" and "compressed" of the call of AppendFrame that has
-// made the frame.
+// PayloadOf returns the payload of a frame that AppendFrame has made, and reports whether the
+// payload is compressed.
 func PayloadOf(frame []byte) (payload []byte, compressed bool) {
 	header := 2
 	switch frame[1] {

@@ -126,7 +126,8 @@ func (q rangeQuery) readPages(ctx context.Context, store Keys, limit int) (found
 		switch {
 		case found == nil:
 			found = page
-		case q.maxBytes < 0: // The store returns the first message of a page even if it is too large.
+		// The store returns the first message of a page even if it is too large.
+		case q.maxBytes < 0:
 			return found, nil
 		default:
 			found = append(found, page...)
@@ -142,8 +143,8 @@ func (q rangeQuery) readPages(ctx context.Context, store Keys, limit int) (found
 	}
 }
 
-// advancePast removes the IDs up to last from the range, in the direction of the query. It returns
-// false instead if no ID would remain.
+// advancePast removes the IDs up to last from the range, in the direction of the query, and reports
+// whether any ID remains. If none would remain, it leaves the range unchanged.
 func (q *rangeQuery) advancePast(last int64) bool {
 	switch {
 	case q.reverse && last > q.from:

@@ -144,7 +144,7 @@ export class Account {
     await Promise.resolve(); // The app's function may use the client, so the connection must exist.
     const token = await session.token!();
     if (session.end) throw session.end;
-    // The SDK stops for null. For an empty string, it connects anonymously.
+    // The SDK stops if the token is null, but connects anonymously if it is an empty string.
     if (!token && session.isForVisitor) return "";
     const user = token ? readUser(session, token) : undefined;
     if (token && !this.#tokenUser && session.mayNameStaleUser)

@@ -260,7 +260,8 @@ export class Client {
   /**
    * Names the user who is signed in. After a change, all live values forget their data, and nothing
    * more is sent as the previous user. The user "" is a visitor, who needs no token, and whose
-   * subscriptions continue without a gap after a sign-in. In React, `GopushProvider` calls this method.
+   * subscriptions continue without a gap after a sign-in. In React, `GopushProvider` calls this
+   * method.
    */
   setUser(user: UserID): void {
     this.#account.setUser(user);

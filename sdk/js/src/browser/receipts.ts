@@ -56,7 +56,10 @@ export class Receipts {
     this.#notice = notice;
   }
 
-  /** Is called when a subscription has begun, with whether a listener is ready for its messages. */
+  /**
+   * Is called when a subscription has begun. `hasListener` says whether a listener is ready for its
+   * messages.
+   */
   noteStart(hasListener: boolean): void {
     const { gap } = this.#notice;
     if (gap && hasListener) this.#gap = gap;

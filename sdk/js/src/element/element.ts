@@ -276,7 +276,10 @@ export class GopushInboxElement extends Base {
   }
 }
 
-/** Templates write a false value as text, such as "false" or Python's "False". */
+/**
+ * Reports whether a value is the text that templates write for false, such as "false" or Python's
+ * "False".
+ */
 function isFalse(value: string | null): boolean {
   return value?.toLowerCase() === "false";
 }

@@ -28,7 +28,7 @@ export function ignoreRepeats({ nativeEvent: first }: MouseEvent): void {
 
   function check(click: globalThis.MouseEvent) {
     if (pointerType === undefined) return; // A label passes the first click on to its field.
-    // Safari does not count taps. A user who keeps clicking means more than one action.
+    // Safari does not count taps. A user who keeps clicking intends more than one action.
     const mayRepeat = click.detail > (pointerType === "mouse" ? 1 : 0);
     const isRepeat = click.detail === 2 || (mayRepeat && performance.now() < until);
     // Android also counts a quick tap on the next row as the second tap of a double tap.
@@ -70,7 +70,8 @@ export function useAim(rows: string[]): DOMAttributes<HTMLElement> {
       const point = { clientX, clientY };
       const aimed = shift.current?.mouse;
       const hasLeft = !aimed || distance(point, aimed) > radius;
-      // No mouse reports a move to its own place, but an app's test does that before each click.
+      // A real mouse never reports a move to where it already is, but an app's test does that
+      // before each click.
       const isAimedAgain = mouse.current && distance(point, mouse.current) === 0;
       if (hasLeft || isAimedAgain) shift.current = undefined;
       mouse.current = point;

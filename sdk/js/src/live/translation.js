@@ -2,7 +2,10 @@
 
 import { isElement, matches } from "./dom.js";
 
-/** Chrome marks the page with a class, and Edge marks each translated element. */
+/**
+ * Reports whether the browser has translated the page. Chrome marks the page with a class, and Edge
+ * marks each translated element.
+ */
 export const isTranslated = () =>
   !!document.querySelector(":root:is(.translated-ltr, .translated-rtl), [_msttexthash]");
 

@@ -5,7 +5,7 @@
 //  2. Only the first attempt shares. Each call keeps its result, retries and signal.
 //  3. A refused or skipped message is sent again alone, so that its error is that of a lone push.
 //     Large messages, edits and scheduled pushes go alone, and unstored ones have their own group.
-//  4. A shared request has no caller's context. With the app's own fetch, nothing shares by default.
+//  4. A shared request has no caller's context. With the app's own fetch, sharing is opt-in.
 //  5. Any other request first sends the gathered groups, so that it does not overtake them.
 
 import { GopushError, isTemporary } from "./errors.js";
@@ -18,7 +18,10 @@ import { abortable } from "./wait.js";
 const maxGroup = 63;
 /** The milliseconds for which a group waits for the requests in progress. */
 const maxGathering = 2;
-/** A larger message gains little from sharing. A full group stays below the 1 MiB of nginx. */
+/**
+ * A larger message gains little from sharing. A full group also stays below 1 MiB, which is nginx's
+ * default limit for a request body.
+ */
 const maxCharacters = 5 << 10;
 
 // A node answers a request when its slowest key is done, and the keys of a failed node wait for
@@ -111,7 +114,7 @@ export class Sharer {
     if (wouldOvertake) this.#flush();
 
     if (this.#gathered.size === 0) {
-      // A Worker counts no requests, so only the calls of one tick share there.
+      // In a Worker, requests are not counted, so only the calls of one tick share a request.
       if (this.#recent.size === 0) void Promise.resolve().then(this.#flush);
       else this.#timer = setTimeout(this.#flush, maxGathering);
     }
@@ -123,7 +126,7 @@ export class Sharer {
     return group;
   }
 
-  /** Sends a group of one as if nothing shared. */
+  /** Sends the only item of a group in its caller's context, as if sharing were off. */
   #sendAlone({ members, context }: Group): Promise<void> {
     const { item, signal, resolve, reject } = members[0]!;
     const outcome = context.runInAsyncScope(() => attempt(this.#transport, [item], signal));

@@ -19,8 +19,9 @@ async function startProxy(t, webSocket, urls = nodes) {
   const nextURL = () => new URL(urls[turn++ % urls.length]);
   const server = createServer((request, response) => {
     const { method, url } = request;
-    // Each request has its own connection. With keep-alive, Caddy closes the request's body when the
-    // response begins, and aborts that response if its forwarder has not yet seen the body's end.
+    // Each request has its own connection. With keep-alive, Caddy closes the request's body when
+    // the response begins, and aborts that response if its forwarder has not yet seen the body's
+    // end.
     const headers = { ...request.headers, connection: "close" };
     if (url === "/emulation" && headers["content-length"] === "2") proxy.probes++;
     if (proxy.intercept(request, response)) return;

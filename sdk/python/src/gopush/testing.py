@@ -165,7 +165,7 @@ class Node:
         # The test node's own API key must not make it stricter than a node with the same settings.
         if not any(name in self._settings for name in _API_KEY_SETTINGS):
             values["api_keys_on_loopback"] = "false"
-        # Neither must its own JWT secret.
+        # The test node's own JWT secret must not make it stricter either.
         if "auth" not in self._settings and not has_key_for_jwts(self._settings):
             values["auth"] = "none"
         return [f"--{name.replace('_', '-')}={value}" for name, value in values.items()]

@@ -1,4 +1,5 @@
-// These morph cases say which press of the mouse or a finger is ignored after a change under the pointer.
+// These morph cases say which press of the mouse or a finger is ignored after a change under the
+// pointer.
 
 import { Aim } from "../../../../sdk/js/src/live/aim.js";
 import { collect, expect, render, start } from "./stage.js";
