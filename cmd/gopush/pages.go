@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+
+	"gopush/internal/message"
 )
 
 // maxPageRows is the largest number of rows that a node returns for one request.
@@ -92,5 +94,5 @@ func (p *listPage) encode(field string) []byte {
 	if len(p.missing) > 0 {
 		response["missing"] = p.missing
 	}
-	return encodeJSON(response)
+	return message.EncodeJSON(response)
 }

@@ -216,13 +216,13 @@ func formatPayload(m client.Message) string {
 func formatJSON(m client.Message) string {
 	payload := json.RawMessage(m.Payload)
 	if m.Text {
-		payload = encodeJSON(string(m.Payload))
+		payload = message.EncodeJSON(string(m.Payload))
 	}
 	var binary []byte
 	if !utf8.Valid(m.Payload) {
 		binary = m.Payload
 	}
-	return string(encodeJSON(struct {
+	return string(message.EncodeJSON(struct {
 		ID      string            `json:"id"`
 		Key     string            `json:"key"`
 		Payload json.RawMessage   `json:"payload"`
@@ -230,15 +230,4 @@ func formatJSON(m client.Message) string {
 		Tags    map[string]string `json:"tags,omitempty"`
 		Base64  []byte            `json:"base64,omitempty"`
 	}{m.ID, m.Key, payload, m.Sender, m.Tags, binary}))
-}
-
-// encodeJSON encodes v without HTML escaping. It panics if v cannot be encoded.
-func encodeJSON(v any) []byte {
-	var b strings.Builder
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		panic(err)
-	}
-	return []byte(strings.TrimSuffix(b.String(), "\n"))
 }

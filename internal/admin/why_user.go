@@ -75,7 +75,7 @@ func (e *explainer) serveUser(w http.ResponseWriter, r *http.Request) error {
 	defer cancel()
 	answer, err := devices.ForUser(e.explainUser, "limit", "titles")(r.WithContext(ctx))
 	if err == nil {
-		web.SendJSON(w, web.EncodeJSON(answer))
+		web.SendJSON(w, message.EncodeJSON(answer))
 	}
 	return err
 }

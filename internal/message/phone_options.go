@@ -1,7 +1,6 @@
 package message
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -19,15 +18,15 @@ var errPhone = errors.New(`phone is a JSON object with the optional objects apns
 // ParsePhone checks the option "phone" of a push, and returns the value for Meta.Phone. The result
 // is empty if text is null or an empty object.
 func ParsePhone(text []byte) (string, error) {
-	var compact bytes.Buffer
-	if !utf8.Valid(text) || json.Compact(&compact, text) != nil {
+	compact := Compact(text)
+	if compact == nil || !utf8.Valid(compact) {
 		return "", errPhone
 	}
-	if compact.Len() > MaxPhoneBytes {
-		return "", fmt.Errorf("phone has %d bytes, and the limit is %d", compact.Len(), MaxPhoneBytes)
+	if len(compact) > MaxPhoneBytes {
+		return "", fmt.Errorf("phone has %d bytes, and the limit is %d", len(compact), MaxPhoneBytes)
 	}
 	var services map[string]map[string]json.RawMessage
-	if json.Unmarshal(compact.Bytes(), &services) != nil {
+	if json.Unmarshal(compact, &services) != nil {
 		return "", errPhone
 	}
 	for name := range services {
@@ -38,10 +37,10 @@ func ParsePhone(text []byte) (string, error) {
 	if len(services) == 0 {
 		return "", nil
 	}
-	if err := checkPhoneRules(compact.Bytes()); err != nil {
+	if err := checkPhoneRules(compact); err != nil {
 		return "", err
 	}
-	return compact.String(), nil
+	return string(compact), nil
 }
 
 // checkPhoneRules returns an error for options that a service is known to refuse. The service would

@@ -53,7 +53,7 @@ func (l *legacyAPI) getServer(_ http.ResponseWriter, r *http.Request) (legacyDat
 	if err != nil {
 		return nil, err
 	}
-	return literalData(EncodeJSON(map[string]string{"server": addrs[0]})), nil
+	return literalData(message.EncodeJSON(map[string]string{"server": addrs[0]})), nil
 }
 
 // getServers is like getServer, but returns all addresses.
@@ -62,7 +62,7 @@ func (l *legacyAPI) getServers(_ http.ResponseWriter, r *http.Request) (legacyDa
 	if err != nil {
 		return nil, err
 	}
-	return literalData(EncodeJSON(map[string][]string{"server": addrs})), nil
+	return literalData(message.EncodeJSON(map[string][]string{"server": addrs})), nil
 }
 
 func (l *legacyAPI) lookUpAddresses(r *http.Request) ([]string, error) {

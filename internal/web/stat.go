@@ -1,10 +1,14 @@
 package web
 
 import (
+	"bytes"
+	"encoding/json"
 	"net/http"
 	"os"
 	"os/user"
 	"runtime"
+
+	"gopush/internal/message"
 )
 
 // Stats provides the counters of a node since its start, under the names that gopush-cluster uses.
@@ -33,7 +37,9 @@ func (l *listener) serveStat(w http.ResponseWriter, r *http.Request) {
 		l.sendError(w, r, err)
 		return
 	}
-	send(w, http.StatusOK, legacyContentType, encodeIndentedJSON(found, "    "))
+	var indented bytes.Buffer
+	_ = json.Indent(&indented, message.EncodeJSON(found), "", "    ") // It fails only for invalid JSON.
+	send(w, http.StatusOK, legacyContentType, indented.Bytes())
 }
 
 func (l *listener) collectStat(r *http.Request) (any, error) {

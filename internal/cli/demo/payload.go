@@ -1,8 +1,9 @@
 package demo
 
 import (
-	"bytes"
 	"encoding/json"
+
+	"gopush/internal/message"
 )
 
 // payload is the message for one line. The number distinguishes lines with the same text.
@@ -22,15 +23,7 @@ func payloads(lines []string) [][]byte {
 	return all
 }
 
-func newPayload(line int, text string) []byte {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	if err := e.Encode(payload{line, text}); err != nil {
-		panic(err) // Encoding a number and a string cannot fail.
-	}
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
-}
+func newPayload(line int, text string) []byte { return message.EncodeJSON(payload{line, text}) }
 
 // lineOf returns the line number in the payload p.
 func lineOf(p []byte) (line int, ok bool) {

@@ -62,7 +62,7 @@ func (s *Service) serveCancel(w http.ResponseWriter, r *http.Request) error {
 	}
 	response, err := s.cancelFor(r, key, q.Get("name"))
 	if err == nil {
-		web.SendJSON(w, web.EncodeJSON(response))
+		web.SendJSON(w, message.EncodeJSON(response))
 	}
 	return err
 }

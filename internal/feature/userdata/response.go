@@ -3,12 +3,12 @@ package userdata
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"time"
 
 	"gopush/internal/feature/notify/devices"
+	"gopush/internal/message"
 	"gopush/internal/web"
 )
 
@@ -47,12 +47,15 @@ func (s *Service) sendExport(w http.ResponseWriter, r *http.Request, user string
 	defer idle.Stop()
 	body := &responseBody{w: w, isAllowed: web.AccessCheck(r)}
 	buffer := bufio.NewWriterSize(body, 16<<10)
-	encoder := json.NewEncoder(buffer)
-	encoder.SetEscapeHTML(false)
 
 	e := export{Config: &s.cfg, user: user, write: func(l line) error {
 		idle.Reset(idleTimeout)
-		return encoder.Encode(l)
+		text, err := message.AppendEncoded(buffer.AvailableBuffer(), l)
+		if err != nil {
+			return err
+		}
+		_, err = buffer.Write(append(text, '\n'))
+		return err
 	}}
 	err := e.run(ctx)
 	if err == nil {

@@ -12,7 +12,6 @@ import (
 	"gopush/internal/feature/inbox"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
-	"gopush/internal/web"
 )
 
 const (
@@ -100,7 +99,7 @@ func encodeInbox(page *inbox.Page, maxBytes int, isBrief bool) []byte {
 		Expires int64 `json:"expires,omitempty"`
 	}
 	if page.Forecast != nil {
-		maxBytes -= len(web.EncodeJSON(page.Forecast))
+		maxBytes -= len(message.EncodeJSON(page.Forecast))
 	}
 	rows := make([]row, 0, len(page.Messages))
 	for i, m := range page.Messages {
@@ -121,7 +120,7 @@ func encodeInbox(page *inbox.Page, maxBytes int, isBrief bool) []byte {
 			rows[i].Expires = m.Expires.UnixMilli()
 		}
 	}
-	return message.EscapeLineBreaks(web.EncodeJSON(struct {
+	return message.EscapeLineBreaks(message.EncodeJSON(struct {
 		Messages []row `json:"messages"`
 		*inbox.Page
 	}{rows, page}), 0)
@@ -146,7 +145,7 @@ func (p *Protocol) mark(s gateway.Session, c *client, cmd *command, do *gateway.
 		if err != nil {
 			return nil, p.receiptsError(r.Key, err)
 		}
-		return &reply{RPC: &rpcResult{web.EncodeJSON(state)}}, nil
+		return &reply{RPC: &rpcResult{message.EncodeJSON(state)}}, nil
 	})
 	return nil
 }

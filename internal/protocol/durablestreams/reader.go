@@ -112,7 +112,7 @@ func (rd *reader) appendHead(dst []byte, status int) []byte {
 // appendError appends an error response of the v1 API, after which the connection is closed.
 func (rd *reader) appendError(dst []byte, e *web.Error) []byte {
 	rd.mustClose, rd.isDone = true, true
-	body := web.EncodeJSON(map[string]*web.Error{"error": e})
+	body := message.EncodeJSON(map[string]*web.Error{"error": e})
 	h := rawHeaders(rd.appendHead(dst, e.Status))
 	if e.Status == http.StatusServiceUnavailable {
 		h.Set("Retry-After", "1")

@@ -145,11 +145,11 @@ func (c *content) priority(urgent, normal string) string {
 func (c *content) fit(limit int, build func() object) ([]byte, error) {
 	fits := func(encoded []byte) bool {
 		if c.isTextRepeated {
-			return len(encoded)+len(encode(c.alert())) <= limit
+			return len(encoded)+len(message.EncodeJSON(c.alert())) <= limit
 		}
 		return len(encoded) <= limit
 	}
-	if whole := encode(build()); fits(whole) {
+	if whole := message.EncodeJSON(build()); fits(whole) {
 		return whole, nil
 	}
 	title, body := c.title, c.body
@@ -158,7 +158,7 @@ func (c *content) fit(limit int, build func() object) ([]byte, error) {
 	encodeWith := func(size int) []byte {
 		forTitle := min(len(title), max(min(size, shortTitleBytes), size-len(body)))
 		c.title, c.body = cut(title, forTitle), cut(body, size-forTitle)
-		return encode(build())
+		return message.EncodeJSON(build())
 	}
 	if !fits(encodeWith(1)) {
 		c.link = nil

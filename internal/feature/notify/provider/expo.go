@@ -94,7 +94,7 @@ func (a *App) Receipts(ctx context.Context, tickets []string) (map[string]Answer
 	if !ok || len(tickets) == 0 {
 		return nil, nil
 	}
-	r, err := p.cfg.newPost(ctx, p.cfg.URL+"/--/api/v2/push/getReceipts", p.cfg.AccessToken, encode(object{"ids": tickets}))
+	r, err := p.cfg.newPost(ctx, p.cfg.URL+"/--/api/v2/push/getReceipts", p.cfg.AccessToken, message.EncodeJSON(object{"ids": tickets}))
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,8 @@ package provider
 import (
 	"bytes"
 	"encoding/json"
+
+	"gopush/internal/message"
 )
 
 // An object is a JSON object.
@@ -47,17 +49,8 @@ func child(parent object, name string) object {
 func stringify(o object) object {
 	for name, value := range o {
 		if _, ok := value.(string); !ok {
-			o[name] = string(encode(value))
+			o[name] = string(message.EncodeJSON(value))
 		}
 	}
 	return o
-}
-
-// encode returns JSON without the escapes for HTML, which would waste room.
-func encode(value any) []byte {
-	var out bytes.Buffer
-	encoder := json.NewEncoder(&out)
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(value) // All values in this package can be encoded.
-	return bytes.TrimSpace(out.Bytes())
 }

@@ -8,7 +8,6 @@ import (
 
 	"gopush/internal/message"
 	"gopush/internal/store"
-	"gopush/internal/web"
 )
 
 // repeatFilter drops the publications that the store cannot recognize as repeats by itself: those
@@ -67,7 +66,7 @@ func (f *repeatFilter) publishOnce(ctx context.Context, keys Keys, p *publishPar
 		return 0, result.Err
 	}
 	if p.Version > 0 {
-		item.Value = web.EncodeJSON(lastVersion{p.Version, p.VersionEpoch, storedID(result)})
+		item.Value = message.EncodeJSON(lastVersion{p.Version, p.VersionEpoch, storedID(result)})
 	}
 	// The message has been published, so reporting a failure here would only make the caller send it
 	// again.

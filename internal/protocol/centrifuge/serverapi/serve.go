@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 
+	"gopush/internal/message"
 	"gopush/internal/web"
 )
 
@@ -50,7 +51,7 @@ func (a *API) serveMethod(w http.ResponseWriter, r *http.Request) error {
 			w.WriteHeader(errorCodes[result.Error.Code].status)
 			response = result.Error
 		}
-		_, _ = w.Write(web.EncodeJSON(response)) // An error means that the caller has disconnected.
+		_, _ = w.Write(message.EncodeJSON(response)) // An error means that the caller has disconnected.
 	})
 	return nil
 }
@@ -77,9 +78,9 @@ func (a *API) serveBatch(w http.ResponseWriter, r *http.Request, body []byte) er
 			out.WriteByte(',')
 		}
 		if result.Error != nil {
-			out.Write(web.EncodeJSON(result))
+			out.Write(message.EncodeJSON(result))
 		} else {
-			out.Write(web.EncodeJSON(map[methodName]any{commands[i].Method: result.Result}))
+			out.Write(message.EncodeJSON(map[methodName]any{commands[i].Method: result.Result}))
 		}
 	})
 	out.WriteString("]}")
@@ -105,7 +106,7 @@ func (a *API) serveLines(w http.ResponseWriter, r *http.Request) error {
 			out.WriteByte('\n')
 		}
 		result.ID = commands[i].ID
-		out.Write(web.EncodeJSON(result))
+		out.Write(message.EncodeJSON(result))
 	})
 	return nil
 }
