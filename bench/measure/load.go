@@ -17,7 +17,8 @@ type LoadConfig struct {
 	Pipelined   bool // publishers do not wait for replies before they write again
 	Batch       int  // messages that a publisher writes in one call, at least one
 	Messages    int  // messages per run
-	Size        int  // payload size in bytes, at least MinPayload
+	Size        int  // payload size in bytes, at least Content.MinSize()
+	Content     Content
 	Expire      int  // lifetime of messages in seconds; 0 means unstored
 	Random      bool // keys are chosen at random instead of in turn
 	Window      int  // maximum number of messages in flight; 0 means no limit
@@ -36,6 +37,7 @@ type LoadReport struct {
 	Batch       int       `json:"batch"`
 	Messages    int       `json:"messages"`
 	Size        int       `json:"payload_bytes"`
+	Content     Content   `json:"content,omitempty"`
 	Expire      int       `json:"expire_s"`
 	Window      int       `json:"window,omitempty"`
 	Rate        float64   `json:"rate,omitempty"`
@@ -77,7 +79,8 @@ type LoadRun struct {
 	Resumed Latency `json:"resumed"`
 	// Tally counts the messages of the whole run, including the warm-up and the final messages.
 	Tally Tally `json:"tally"`
-	// ReadBack counts the stored messages, which the subscribers read again after the run.
+	// ReadBack counts the stored messages, which the subscribers read again after the run. If they
+	// cannot, the server is asked for the number.
 	ReadBack Tally `json:"read_back"`
 	// time from a publisher's write until the last reply to it
 	ReplyTime Latency `json:"answered"`
@@ -93,7 +96,7 @@ func (cfg *LoadConfig) keyCount() int {
 func (cfg *LoadConfig) report(runs []LoadRun) *LoadReport {
 	r := &LoadReport{
 		Connections: cfg.Connections, Keys: cfg.keyCount(), Publishers: cfg.Publishers, Pipelined: cfg.Pipelined,
-		Batch: cfg.Batch, Messages: cfg.Messages, Size: cfg.Size, Expire: cfg.Expire, Window: cfg.Window,
+		Batch: cfg.Batch, Messages: cfg.Messages, Size: cfg.Size, Content: cfg.Content, Expire: cfg.Expire, Window: cfg.Window,
 		Rate: cfg.Rate, Churn: cfg.Churn, AwaySeconds: cfg.OfflineTime.Seconds(),
 		Runs: runs,
 	}
@@ -146,6 +149,7 @@ func (r *LoadReport) title() string {
 		shown bool
 		text  string
 	}{
+		{r.Content.words() != nil, "JSON with " + string(r.Content) + " text"},
 		{r.Pipelined, "pipelined"},
 		{r.Batch > 1, fmt.Sprintf("%d in a write", r.Batch)},
 		{r.Window > 0, fmt.Sprintf("window %d", r.Window)},

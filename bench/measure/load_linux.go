@@ -43,7 +43,7 @@ func (cfg *LoadConfig) layout() layout {
 	l := layout{
 		connections: cfg.Connections, shared: cfg.Shared, keys: cfg.keyCount(),
 		publishers: cfg.Publishers, pipelined: cfg.Pipelined, random: cfg.Random,
-		batch: cfg.Batch, size: cfg.Size, expire: cfg.Expire,
+		batch: cfg.Batch, size: cfg.Size, content: cfg.Content, expire: cfg.Expire,
 	}
 	if cfg.Expire > 0 {
 		l.maxStored = cfg.totalMessages() // Nothing is trimmed, even if all messages go to one key.
@@ -192,6 +192,16 @@ func (r *LoadRun) setNodeFigures(costs []Cost) {
 // readBack makes all subscribers resume from the beginning, and counts the stored messages that
 // they receive.
 func (l *loadRun) readBack(ctx context.Context) (Tally, error) {
+	if count := storedCounterOf(l.subject); count != nil {
+		streams := make([]stream, len(l.sent))
+		for _, p := range l.pushers {
+			for i, key := range p.keys {
+				streams[key] = stream{p.names[i], int(l.sent[key])}
+			}
+		}
+		return count(l.server.Admin, streams)
+	}
+
 	if err := l.coordinator.restart(ctx); err != nil {
 		return Tally{}, fmt.Errorf("read back: %w", err)
 	}

@@ -13,8 +13,10 @@ import (
 //
 // KEY is the number of the key and SIZE is the payload size in bytes. They reveal misrouted and
 // truncated messages. SENT is the time at which the message was sent or was due, in nanoseconds of
-// the monotonic clock.
+// the monotonic clock. If the Content is an object, its first field has such a string, the stamp.
 const (
+	objectStart = "{" + stampName
+
 	seqDigits  = 10
 	keyDigits  = 7
 	sizeDigits = 7
@@ -41,9 +43,27 @@ func newPayload(size int) []byte {
 
 // stamp writes the number of the key, the sequence number and the time into a payload.
 func stamp(payload []byte, key int, seq int64, sent time.Duration) {
+	payload = stampAndRest(payload)
 	putDigits(payload[1:][:seqDigits], seq)
 	putDigits(payload[keyOffset:][:keyDigits], int64(key))
 	putDigits(payload[timeOffset:][:timeDigits], int64(sent))
+}
+
+// stampAndRest returns a payload from the start of its stamp.
+func stampAndRest(payload []byte) []byte { return bytes.TrimPrefix(payload, []byte(objectStart)) }
+
+// cutPayload returns the payload at the start of text. It takes the length from the stamp, so that
+// subscribers need not scan large messages.
+func cutPayload(text []byte) (payload, rest []byte, ok bool) {
+	fields := stampAndRest(text)
+	if len(fields) < MinPayload || fields[0] != '"' {
+		return nil, nil, false
+	}
+	size, ok := parseDigits(fields[sizeOffset:][:sizeDigits])
+	if !ok || size > int64(len(text)) {
+		return nil, nil, false
+	}
+	return text[:size], text[size:], true
 }
 
 // putDigits writes n to dst in decimal, with leading zeros.
@@ -68,31 +88,31 @@ var errMessage = errors.New("not a message of this measurement")
 // parsePayload parses the fields that stamp wrote into a payload. It does not allocate unless it
 // fails.
 func parsePayload(payload []byte) (a receivedMessage, err error) {
-	if len(payload) < MinPayload || payload[0] != '"' {
+	if _, rest, ok := cutPayload(payload); !ok || len(rest) > 0 {
 		return receivedMessage{}, fmt.Errorf("%w: %.200q", errMessage, payload)
 	}
-	seq, ok1 := parseDigits(payload[1:][:seqDigits])
-	key, ok2 := parseDigits(payload[keyOffset:][:keyDigits])
-	size, ok3 := parseDigits(payload[sizeOffset:][:sizeDigits])
-	sent, ok4 := parseDigits(payload[timeOffset:][:timeDigits])
-	if !ok1 || !ok2 || !ok3 || !ok4 || size != int64(len(payload)) {
+	fields := stampAndRest(payload)
+	seq, ok1 := parseDigits(fields[1:][:seqDigits])
+	key, ok2 := parseDigits(fields[keyOffset:][:keyDigits])
+	sent, ok3 := parseDigits(fields[timeOffset:][:timeDigits])
+	if !ok1 || !ok2 || !ok3 {
 		return receivedMessage{}, fmt.Errorf("%w: %.200q", errMessage, payload)
 	}
 	return receivedMessage{seq: seq, key: int(key), sent: time.Duration(sent)}, nil
 }
 
-// parseJSON parses {"msg":PAYLOAD,"mid":ID,"gid":0}, where PAYLOAD is a string. See
-// docs/reference/protocol.md, "Keys, IDs and payloads". It does not allocate unless it fails.
+// parseJSON parses {"msg":PAYLOAD,"mid":ID,"gid":0}. See docs/reference/protocol.md, "Keys, IDs and
+// payloads". It does not allocate unless it fails.
 func parseJSON(text []byte) (payload []byte, id int64, err error) {
 	const head, middle, tail = `{"msg":`, `,"mid":`, `,"gid":0`
-	if !bytes.HasPrefix(text, []byte(head+`"`)) {
+	rest, hasHead := bytes.CutPrefix(text, []byte(head))
+	payload, rest, ok := cutPayload(rest)
+	rest, hasMiddle := bytes.CutPrefix(rest, []byte(middle))
+	if !hasHead || !ok || !hasMiddle {
 		return nil, 0, fmt.Errorf("%w: %.200q", errMessage, text)
 	}
-	rest := text[len(head):]
-	end := 2 + bytes.IndexByte(rest[1:], '"')
-	payload, rest = rest[:end], rest[end:]
-	number, _, found := bytes.Cut(bytes.TrimPrefix(rest, []byte(middle)), []byte(tail))
-	id, ok := parseDigits(number)
+	number, _, found := bytes.Cut(rest, []byte(tail))
+	id, ok = parseDigits(number)
 	if !found || !ok {
 		return nil, 0, fmt.Errorf("%w: %.200q", errMessage, text)
 	}

@@ -28,6 +28,9 @@ type peer struct {
 	worker     bool     // the server's only child process does the work and is measured
 	subscriber func(t *Target) subscriberCodec
 	publisher  func(t *Target) publisherCodec
+
+	setUp       func(address string) error // prepares a server that has just started; may be nil
+	countStored storedCounter              // set if the server stores messages, but its subscribers cannot resume
 }
 
 // peerConnections is the connection limit for peers that need one.
@@ -93,6 +96,12 @@ func (p *peer) startIn(ctx context.Context, dir, program, template string) (*pro
 		stop()
 		text, _ := os.ReadFile(log)
 		return nil, fmt.Errorf("%w; it said: %s", err, text)
+	}
+	if p.setUp != nil {
+		if err := p.setUp(addr); err != nil {
+			stop()
+			return nil, err
+		}
 	}
 	return &process{Target: target, stop: stop, exited: exited}, nil
 }

@@ -17,6 +17,14 @@ func redisStreams() *peer {
 	return redisServer("redis streams", streamReader{}, streamWriter{})
 }
 
+// redisBoth returns redis-server as a peer that stores each message with XADD and delivers it with
+// PUBLISH. This is faster than redisStreams, because subscribers need not ask for each message.
+func redisBoth() *peer {
+	p := redisServer("redis-both", redisSubscriber{}, transactionPublisher{})
+	p.countStored = countStreams
+	return p
+}
+
 func redisServer(label string, d subscriberCodec, b publisherCodec) *peer {
 	return &peer{
 		label:   label,
@@ -92,6 +100,32 @@ func (redisPublisher) parseReply(buf []byte) (n int, isReply bool, err error) {
 	if n > 0 && buf[0] != ':' {
 		return 0, false, fmt.Errorf("push: %.80q", buf[:n])
 	}
+	return n, n > 0, nil
+}
+
+// transactionPublisher sends XADD and PUBLISH in one transaction.
+type transactionPublisher struct{}
+
+func (transactionPublisher) hello() []byte { return nil }
+
+func (transactionPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
+	for i := range batch {
+		dst = appendCommand(dst, 1, "MULTI")
+		dst, _ = streamWriter{}.appendPushes(dst, batch[i:i+1])
+		dst, _ = redisPublisher{}.appendPushes(dst, batch[i:i+1])
+		dst = appendCommand(dst, 1, "EXEC")
+	}
+	return dst, len(batch)
+}
+
+// parseReply treats the four replies of a transaction as one. They end with the length of the ID,
+// the ID, and the number of subscribers.
+func (transactionPublisher) parseReply(buf []byte) (n int, isReply bool, err error) {
+	const start, lines = "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n$", 7
+	if known := min(len(buf), len(start)); string(buf[:known]) != start[:known] {
+		return 0, false, fmt.Errorf("push: %.200q", buf)
+	}
+	n = linesEnd(buf, lines)
 	return n, n > 0, nil
 }
 

@@ -104,6 +104,32 @@ func (p *publisher) read() error {
 	return err
 }
 
+// call sends a request and calls parse until it has parsed the reply. parse must return 0 while the
+// reply is incomplete.
+func (p *publisher) call(request []byte, parse func(buf []byte) (n int, err error)) error {
+	// A slow reply should be measured, not treated as an error. The deadline therefore equals the
+	// store timeout of the node in "bench grow".
+	if err := p.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		return err
+	}
+	if _, err := p.conn.Write(request); err != nil {
+		return err
+	}
+	for {
+		n, err := parse(p.in)
+		if err != nil {
+			return err
+		}
+		p.in = p.in[n:]
+		if n > 0 {
+			return nil
+		}
+		if err := p.read(); err != nil {
+			return err
+		}
+	}
+}
+
 // pipeline is a publisher that does not wait for answers before it writes more.
 type pipeline struct {
 	*publisher

@@ -56,7 +56,7 @@ func newPusher(l *layout, i int, sent []int64, keyOf func(int) string) *pusher {
 		limit = max(limit, pipelineWriteSize/l.batch*l.batch)
 	}
 	for range limit {
-		p.batch = append(p.batch, push{payload: newPayload(l.size)})
+		p.batch = append(p.batch, push{payload: l.content.newPayload(l.size)})
 	}
 	return p
 }

@@ -22,6 +22,10 @@ func Resume(ctx context.Context, cfg ResumeConfig) (*ResumeReport, error) {
 }
 
 func (cfg *ResumeConfig) run(ctx context.Context, s subject, runName string) (run ResumeRun, err error) {
+	if storedCounterOf(s) != nil {
+		return run, errors.New("its subscribers cannot resume")
+	}
+
 	const hour = 3600
 	l := idleLayout(s, cfg.Connections)
 	l.size, l.expire, l.maxStored = cfg.Size, hour, cfg.Backlog+2

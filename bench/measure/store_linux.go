@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 )
 
 // Stored measures what it costs to store and acknowledge messages for keys without subscribers. At
@@ -137,30 +136,4 @@ func (k *sequenceTracker) recordAll(messages []item, key int, tally *Tally) erro
 		k.record(a, tally)
 	}
 	return nil
-}
-
-// call sends a request and calls parse until it has parsed the reply. parse must return 0 while the
-// reply is incomplete.
-func (p *publisher) call(request []byte, parse func(buf []byte) (n int, err error)) error {
-	// A slow reply should be measured, not treated as an error. The deadline therefore equals the
-	// store timeout of the node in "bench grow".
-	if err := p.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
-		return err
-	}
-	if _, err := p.conn.Write(request); err != nil {
-		return err
-	}
-	for {
-		n, err := parse(p.in)
-		if err != nil {
-			return err
-		}
-		p.in = p.in[n:]
-		if n > 0 {
-			return nil
-		}
-		if err := p.read(); err != nil {
-			return err
-		}
-	}
 }

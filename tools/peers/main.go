@@ -10,11 +10,11 @@
 // # Comparing with the last release
 //
 // "make bench-release" builds the release from the git history, and needs redis-server. It measures
-// a broadcast, HTTP and pipelined pushes to one subscriber per key, stored pushes on disk and in
-// Redis, XADD in memory, and new connections. Both binaries run at the same time, each with its own
-// clients, so that changes in the speed of the machine affect both. They compete for the processor,
-// so the command compares only the CPU time per operation, and its figures differ from those in the
-// manual.
+// a broadcast, HTTP and pipelined pushes to one subscriber per key, messages of 16 kB, stored pushes
+// on disk and in Redis, XADD in memory, and new connections. Both binaries run at the same time,
+// each with its own clients, so that changes in the speed of the machine affect both. They compete
+// for the processor, so the command compares only the CPU time per operation, and its figures differ
+// from those in the manual.
 //
 // Each load has five rounds, and each round gives one ratio. The command prints a table, and fails
 // if the median ratio of a load is above 1.15, if a run fails, or if a message is lost, duplicated

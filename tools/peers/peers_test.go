@@ -20,7 +20,7 @@ func newRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
 	page := "before\n" + generated.Begin("summary") + "stale\n" + generated.End + "\nafter\n"
-	for _, part := range []string{"headline", "stores", "machine", sdksID} {
+	for _, part := range []string{"headline", "private", "stores", "machine", sdksID} {
 		page += generated.Begin(part) + generated.End
 	}
 	script := `#!/bin/sh
@@ -83,7 +83,7 @@ func TestRunAndRender(t *testing.T) {
 	results := filepath.Join(root, "bench", "results")
 	var progress bytes.Buffer
 	r := runner{root: root, results: results, rounds: 2, out: &progress}
-	err := r.run(t.Context(), regexp.MustCompile("^broadcast-1|unicast-stored|redis-disk-512|idle|keys-million|keys-single|streams-read|crowd-tls|stores-single"))
+	err := r.run(t.Context(), regexp.MustCompile("^broadcast-1|private-stored-64|redis-disk-512|idle|keys-million|keys-single|streams-read|crowd-tls|stores-single"))
 	if want := "broadcast-1, redis (6 lost, 40 messages received)"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("run returned %v, want an error with %q", err, want)
 	}
@@ -99,7 +99,7 @@ func TestRunAndRender(t *testing.T) {
 		"| Workload | Figure | gopush | Redis | NATS | Mosquitto | Nchan | Name |",
 		"| 100 | 300 | `idle` |",
 		"|  | CPU time for each (µs) | 3.0 | 8.0 (6 lost, 40 messages received) | – (2 of 2 runs failed: gopush-bench: error: nats: start nats-server: it ended) |",
-		"| 30.0 (10 lost, 30 messages read back) | – | – | – | – |  |",
+		"| 30.0 (10 lost, 30 messages read back) | 30.0 (10 lost, 30 messages read back) | 1.00 |",
 		// These are rows of the summary.
 		"| 6.00 | Caddy plugin: 2.00 | **the rival** | `streams-read` |",
 		"| Median reply time (ms) | 0.90 | " + insertPlusUnstored.label + ": 0.60 | **the rival** |",

@@ -54,7 +54,7 @@ var (
 var (
 	idle            = load{"idle", "idle --steps 2000,18000"}
 	singleBroadcast = load{"broadcast-1", "broadcast -n 10000 -m 32"}
-	pipelined       = load{"unicast-pipelined", "unicast -n 2000 -m 100000 -p 1 --pipelined"}
+	pipelined       = load{"private-64", "unicast -n 2000 -m 100000 -p 1 --pipelined"}
 )
 
 // crowdTool is the program of tools/crowd, which prints its results as gopush-bench does.
@@ -64,13 +64,38 @@ const crowdTool = "bin/crowd"
 func headlineRows() []row {
 	all := []subject{gopushTCP, redis, nats, mosquitto, nchan}
 	bursts := load{"broadcast-8", "broadcast -n 10000 -m 48 --window 8 --pipelined"}
-	stored := load{"unicast-stored", "unicast -n 2000 -m 40000 -p 64 --expire 3600 --store disk"}
 	return slices.Concat(
 		rowsOf("An idle connection", idle, all, bytesPerConnection),
 		rowsOf("Broadcasts to 10,000, one at a time", singleBroadcast, all, deliveryRate, cpuPerDelivery),
 		rowsOf("Broadcasts in bursts of eight", bursts, all, deliveryRate, cpuPerDelivery),
-		rowsOf("Private messages, unstored", pipelined, all, messageRate, cpuPerDelivery),
-		rowsOf("Private messages, synced to disk", stored, []subject{gopushTCP, redisStreams}, messageRate, cpuPerDelivery),
+	)
+}
+
+// privateRows returns the figures of private messages, for gopush and the brokers.
+func privateRows() []row {
+	const (
+		unstored = "unicast -n 2000 -p 1 --pipelined"
+		stored   = "unicast -n 2000 --expire 3600 --store disk"
+	)
+	var (
+		waiting  = load{"private-stored-64", stored + " -m 30000 -p 64"}
+		inFlight = load{"private-stored-1024", stored + " -m 60000 -p 1 --pipelined --window 1024"}
+		all      = []subject{gopushTCP, redis, nats, mosquitto, nchan}
+		fastest  = []subject{gopushTCP, redis, nats}
+		// JetStream gets fewer messages, so that its runs take no longer than the others.
+		synced   = []subject{gopushTCP, redisBoth, jetStream.with("synced", "-m 6000")}
+		unsynced = []subject{gopushTCP, jetStream.with("default", "--store default")}
+	)
+	return slices.Concat(
+		rowsOf("Synced to disk, 1,024 in flight", inFlight, synced, messageRate, cpuPerDelivery),
+		rowsOf("The same, but NATS syncs only every two minutes", inFlight, unsynced, messageRate),
+		rowsOf("Synced to disk, 64 waiting publishers", waiting, synced, messageRate, cpuPerDelivery),
+		rowsOf("The same, but NATS syncs only every two minutes", waiting, unsynced, messageRate),
+		rowsOf("Unstored, 1,024 in flight", load{"private-1024", unstored + " -m 100000 --window 1024"}, fastest, messageRate),
+		rowsOf("Unstored, 64 in flight", pipelined, all, messageRate, cpuPerDelivery),
+		rowsOf("The same with 2 kB of JSON", load{"private-2k", unstored + " -m 60000 --size 2000 --content english"}, fastest, messageRate),
+		rowsOf("The same with 16 kB of JSON", load{"private-16k", unstored + " -m 20000 --size 16000 --content english"}, fastest, messageRate),
+		rowsOf("The same in Chinese", load{"private-16k-chinese", unstored + " -m 20000 --size 16000 --content chinese"}, fastest, messageRate),
 	)
 }
 
@@ -150,7 +175,7 @@ type workload struct {
 
 // workloads returns everything that is measured.
 func workloads() (all []workload) {
-	for _, r := range slices.Concat(headlineRows(), summaryRows(), storeRows()) {
+	for _, r := range slices.Concat(headlineRows(), privateRows(), summaryRows(), storeRows()) {
 		i := slices.IndexFunc(all, func(w workload) bool { return w.load == r.load })
 		if i < 0 {
 			i, all = len(all), append(all, workload{load: r.load, progress: r.metric})

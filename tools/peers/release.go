@@ -31,6 +31,7 @@ func releaseLoads() []releaseLoad {
 		{"unicast-ws", "unicast -n 2000 -m 30000 --protocol ws", cpuPerDelivery},
 		{"unicast-ws-rate", "unicast -n 2000 -m 15000 --rate 5000 --protocol ws", cpuPerDelivery},
 		{"unicast-pipelined", "unicast -n 2000 -m 100000 -p 1 --pipelined", cpuPerDelivery},
+		{"unicast-large", "unicast -n 2000 -m 15000 -p 1 --pipelined --size 16000 --content english", cpuPerDelivery},
 		{"unicast-stored", "unicast -n 2000 -m 30000 -p 64 --expire 3600", cpuPerDelivery},
 		{"xadd-memory", "store --protocol streams --store memory -p 8 --batch 64 -m 400000", cpuPerPush},
 		{"keys-redis", "keys -k 1000000 --duration 2s", cpuPerPush},

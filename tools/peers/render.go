@@ -20,9 +20,10 @@ func render(root, dir string) error {
 		return err
 	}
 	return generated.Update(filepath.Join(root, generated.Page), map[string]string{
-		"headline": all.tableOfAll(headlineRows()),
+		"headline": generated.Table(all.cellsOfAll(headlineRows(), brokerLabels())),
+		"private":  all.tableOfPrivate(),
 		"summary":  all.tableOfBest(summaryRows()),
-		"stores":   all.tableOfAll(storeRows()),
+		"stores":   generated.Table(all.cellsOfAll(storeRows(), []string{"Embedded", "Redis", "PostgreSQL"})),
 		"machine":  describeMachines(all),
 		sdksID:     formatSDKs(&sdks),
 	})

@@ -61,6 +61,10 @@ func (r *runner) runWorkloads(ctx context.Context, all ...workload) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", w.id, err)
 		}
+		for _, s := range w.subjects[1:] {
+			ratios := o.ratios(w.subjects[0].id, s.id, w.progress.name)
+			fmt.Fprintf(r.out, "%8s  %s, %s ÷ %s: %s\n", "", w.id, w.subjects[0].id, s.id, formatRange(ratios, 2))
+		}
 		o.Machine = host
 		if err := save(r.results, w.id, o); err != nil {
 			return err

@@ -26,8 +26,13 @@ func peer(name, label string) subject {
 
 // withThreads returns s as a subject of crowdTool that may use n threads at the same time.
 func (s subject) withThreads(n int) subject {
-	s.id += fmt.Sprint(" ", n)
-	s.flags += fmt.Sprint(" --threads ", n)
+	return s.with(fmt.Sprint(n), fmt.Sprint("--threads ", n))
+}
+
+// with returns a variant of s whose flags replace those of the load.
+func (s subject) with(variant, flags string) subject {
+	s.id += " " + variant
+	s.flags += " " + flags
 	return s
 }
 
@@ -43,6 +48,8 @@ var (
 
 	redis             = peer("redis", "Redis")
 	redisStreams      = subject{id: "redis streams", label: "Redis", flags: "--subject redis --protocol streams"}
+	redisBoth         = peer("redis-both", "Redis")
+	jetStream         = peer("jetstream", "NATS")
 	nats              = peer("nats", "NATS")
 	mosquitto         = peer("mosquitto", "Mosquitto")
 	nchan             = peer("nchan", "Nchan")

@@ -14,28 +14,50 @@ const equalityTolerance = 0.1
 // results holds the result of each load, by its ID.
 type results map[string]*workloadResult
 
-// tableOfAll returns a table with a column for each subject of the first row. The subjects of the
-// other rows are matched by their labels.
-func (all results) tableOfAll(rows []row) string {
-	columns := rows[0].subjects
-	titles := []string{"Workload", "Figure"}
-	for _, s := range columns {
-		titles = append(titles, s.label)
-	}
+// brokerLabels returns the columns of the tables that show each broker.
+func brokerLabels() []string {
+	return []string{gopush.label, redis.label, nats.label, mosquitto.label, nchan.label}
+}
 
-	table := [][]string{append(titles, "Name")}
+// cellsOfAll returns a table with a column for the subjects of each label.
+func (all results) cellsOfAll(rows []row, labels []string) [][]string {
+	table := [][]string{slices.Concat([]string{"Workload", "Figure"}, labels, []string{"Name"})}
 	for _, r := range rows {
 		cells := []string{r.title, r.metric.title}
-		for _, column := range columns {
+		for _, label := range labels {
 			cell := "–"
-			if i := slices.IndexFunc(r.subjects, func(s subject) bool { return s.label == column.label }); i >= 0 {
-				cell = r.cell(all[r.load.id], r.subjects[i])
+			if s, ok := r.subjectWith(label); ok {
+				cell = r.cell(all[r.load.id], s)
 			}
 			cells = append(cells, cell)
 		}
 		table = append(table, append(cells, r.name()))
 	}
+	return table
+}
+
+// tableOfPrivate returns the table of private messages. Each round gives one ratio to Redis, which
+// varies less than the figures do.
+func (all results) tableOfPrivate() string {
+	const column = 4 // follows that of Redis
+	rows := privateRows()
+	table := all.cellsOfAll(rows, brokerLabels())
+	table[0] = slices.Insert(table[0], column, "gopush ÷ Redis")
+	for i, r := range rows {
+		rival, _ := r.subjectWith(redis.label)
+		ratios := all[r.load.id].ratios(r.subjects[0].id, rival.id, r.metric.name)
+		table[i+1] = slices.Insert(table[i+1], column, formatRange(ratios, 2))
+	}
 	return generated.Table(table)
+}
+
+// subjectWith returns the subject of the row that has the label.
+func (r row) subjectWith(label string) (s subject, ok bool) {
+	i := slices.IndexFunc(r.subjects, func(s subject) bool { return s.label == label })
+	if i < 0 {
+		return subject{}, false
+	}
+	return r.subjects[i], true
 }
 
 // tableOfBest returns a table that compares gopush with the best rival of each row.

@@ -14,19 +14,21 @@ import (
 
 // loadFlags holds the flags of measurements that push messages.
 type loadFlags struct {
-	Messages int `short:"m" placeholder:"N" help:"Number of messages per run. Default: enough for a run of a few seconds."`
-	Size     int `default:"128" help:"Size of a payload in bytes."`
-	Batch    int `default:"1" help:"Number of messages that a publisher writes in one call."`
+	Messages int             `short:"m" placeholder:"N" help:"Number of messages per run. Default: enough for a run of a few seconds."`
+	Size     int             `default:"128" help:"Size of a payload in bytes."`
+	Content  measure.Content `default:"plain" enum:"plain,english,chinese" help:"What fills a payload: a string of one letter (plain), or a JSON object with comments in English or Chinese. The objects work with the other brokers, and with the protocols tcp, ws, tls, wss, sse, lines, redis and streams."`
+	Batch    int             `default:"1" help:"Number of messages that a publisher writes in one call."`
 }
 
 // check validates the flags.
 func (l *loadFlags) check() error {
-	return errors.Join(checkAtLeast("messages", l.Messages, 0), checkAtLeast("size", l.Size, measure.MinPayload), checkAtLeast("batch", l.Batch, 1))
+	return errors.Join(checkAtLeast("messages", l.Messages, 0), checkAtLeast("size", l.Size, l.Content.MinSize()), checkAtLeast("batch", l.Batch, 1))
 }
 
 // applyTo copies the flags to c. messages is the default for --messages.
 func (l *loadFlags) applyTo(c *measure.LoadConfig, messages int) {
 	c.Messages, c.Size, c.Batch = l.Messages, l.Size, l.Batch
+	c.Content = l.Content
 	if c.Messages == 0 {
 		c.Messages = messages
 	}
@@ -114,7 +116,8 @@ func (*unicastCmd) Help() string {
     gopush-bench unicast
     gopush-bench unicast --publishers 1 --pipelined --window 256
     gopush-bench unicast --rate 10000 --random
-    gopush-bench unicast -n 64 -p 64 --expire 3600
+    gopush-bench unicast -p 64 --expire 3600 --store disk --subject gopush,redis-both,jetstream
+    gopush-bench unicast -p 1 --pipelined -m 20000 --size 16000 --content chinese --subject gopush,redis
 `
 }
 
