@@ -341,7 +341,7 @@ func TestLastResponseHasConnectionClose(t *testing.T) {
 }
 
 // Not counting the delivery of the message, a push that an event loop handles allocates only the
-// key, the payload, the slice of pushes and the function that appends the response.
+// key and the payload.
 func TestLoopPushAllocations(t *testing.T) {
 	n := newMeteredNode()
 	pusher := loopback.admin(n.Config).connectionHandler("127.0.0.1:5")
@@ -354,8 +354,38 @@ func TestLoopPushAllocations(t *testing.T) {
 		_, answer := pusher(&r)
 		dst = answer(dst[:0], results, false)
 	})
-	if got > 4 {
-		t.Errorf("%v allocations, want at most 4", got)
+	if got > 2 {
+		t.Errorf("%v allocations, want at most 2", got)
+	}
+}
+
+// The handler reuses the state of answered requests, but never that of a request that still waits.
+func TestWaitingRequestsKeepTheirOwnPushes(t *testing.T) {
+	t.Parallel()
+	pusher := loopback.admin(newMeteredNode().Config).connectionHandler("127.0.0.1:5")
+	start := func(target, body string) ([]message.Push, func([]byte, []message.Result, bool) []byte) {
+		var r http1.Request
+		http1.Parse(&r, []byte(postRequest(target, body)), http1.Limits{MaxHeaderBytes: 1 << 10, MaxBodyBytes: 1 << 10})
+		return pusher(&r)
+	}
+	results := []message.Result{{ID: firstID}}
+
+	waiting, answerWaiting := start("/v1/push/waiting", "first")
+	for range 10 {
+		if pushes, _ := start("/v1/push/k?unknown=1", "refused"); pushes != nil {
+			t.Fatal("the loop has accepted an unknown parameter")
+		}
+		_, answer := start("/v1/push", `{"messages":[{"key":"k","payload":1}]}`)
+		answer(nil, results, false)
+		_, answer = start("/v1/push/other", "later")
+		answer(nil, results, false)
+	}
+
+	if p := waiting[0]; p.Key != "waiting" || string(p.Payload) != "first" {
+		t.Errorf("the waiting push has become %q to %q", p.Payload, p.Key)
+	}
+	if got := answerWaiting(nil, results, false); !bytes.Contains(got, []byte("\r\n\r\n{\"id\":")) {
+		t.Errorf("the waiting push got %q, want the response of a single push", got)
 	}
 }
 
