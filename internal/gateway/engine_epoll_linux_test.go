@@ -66,9 +66,10 @@ func TestTurnLimitsInputOfPublisher(t *testing.T) {
 	defer c.Close()
 	const push = "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 0\r\n\r\n"
 	l, requests := g.loops[0], &g.Stats.PushRequests
+	isBusy := false
 	turn := func() {
-		l.poll.wait(true)
-		l.turn()
+		l.poll.wait(!isBusy)
+		isBusy = l.turn()
 	}
 	for fmt.Fprint(c, push); requests.Load() == 0; {
 		turn()
@@ -76,7 +77,7 @@ func TestTurnLimitsInputOfPublisher(t *testing.T) {
 	for fmt.Fprint(c, strings.Repeat(push, 1000)); requests.Load() <= 1000; {
 		before := requests.Load()
 		turn()
-		if requests.Load()-before > 1+pushReadSize/int64(len(push)) {
+		if requests.Load()-before > maxEffortPerTurn/effortPerPush {
 			t.Fatalf("one turn started %d requests of %d bytes", requests.Load()-before, len(push))
 		}
 	}

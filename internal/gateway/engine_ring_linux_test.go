@@ -110,6 +110,35 @@ func TestSendsFallBackAfterRingFailure(t *testing.T) {
 	}
 }
 
+func TestTheHelperSendsWithAndWithoutItsRing(t *testing.T) {
+	t.Parallel()
+	e := newTestEpoll(t, EngineRing)
+	ours, peers := sockets(t, helperPortion)
+	sendToAll := func(text string) {
+		var sends []batchEntry
+		for _, fd := range ours {
+			sends = append(sends, batchEntry{FD: int32(fd), Bytes: []byte(text)})
+		}
+		e.help(sends)
+		for i, s := range sends {
+			if int(s.Result) != len(text) {
+				t.Fatalf("send %d of %q answered %d", i, text, s.Result)
+			}
+		}
+	}
+
+	sendToAll("with,")
+	e.helperRing.Close()
+	sendToAll("without")
+
+	for i, peer := range peers {
+		got := make([]byte, 100)
+		if n, err := unix.Read(peer, got); string(got[:max(n, 0)]) != "with,without" {
+			t.Errorf("peer %d read %q, %v, want each text once", i, got[:max(n, 0)], err)
+		}
+	}
+}
+
 func TestBatchDoesNotAllocate(t *testing.T) {
 	e := newTestEpoll(t, EngineRing)
 	ours, _ := sockets(t, 2)

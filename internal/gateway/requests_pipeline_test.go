@@ -96,7 +96,7 @@ func cutIntoReads(r *rand.Rand, units [][]byte) (reads [][]byte) {
 			continue
 		}
 		for len(rest) > 0 {
-			n := min(len(rest), pushReadSize, 1+r.IntN(2*pushReadSize))
+			n := min(len(rest), readBufferSize, 1+r.IntN(2*maxUnread))
 			reads, rest = append(reads, rest[:n]), rest[n:]
 		}
 		rest = nil
