@@ -25,6 +25,7 @@ func (a tokenAccess) Verify(ctx context.Context, j *gateway.Join) (message.Crede
 }
 
 func (tokenAccess) WantsToken(*gateway.Join) bool          { return true }
+func (tokenAccess) TryVerify(*gateway.Join) bool           { return false }
 func (a tokenAccess) MayBeRevoked(r grant.Request) bool    { return a.Affect(&r) }
 func (a tokenAccess) AddRemoval(r grant.Removal)           { a.Add(r) }
 func (tokenAccess) Review(gateway.Session, []gateway.Join) {}

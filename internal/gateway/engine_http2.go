@@ -149,6 +149,9 @@ func (s *http2Stream) sendHeaders(w http.ResponseWriter) (rest []byte) {
 	clear(w.Header())
 	maps.Copy(w.Header(), response.Header)
 	w.Header().Del("Connection")
+	if response.StatusCode == http.StatusMisdirectedRequest {
+		w.Header().Set("Connection", "close") // A new connection may reach the right node.
+	}
 	w.WriteHeader(response.StatusCode)
 	return bytes.Clone(head[size:])
 }

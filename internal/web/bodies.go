@@ -38,6 +38,9 @@ func (b *BodyBudget) reserve(r *http.Request, from fair.Address, largest int) (r
 	if size == 0 || size > int64(largest) || r.Method == http.MethodGet {
 		return func() {}, nil
 	}
+	if r.GetBody != nil {
+		return func() {}, nil // An event loop, which must not wait, has already read this small body.
+	}
 	if size < 0 {
 		size = int64(largest)
 	}
