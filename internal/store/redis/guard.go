@@ -216,7 +216,12 @@ func (g *guard) settle(ctx context.Context, shards survey, missing int64) (done 
 	if own := g.redis.term.Load(); own.loss.UpTo > stored.loss.UpTo {
 		next.loss, next.firstEpoch = own.loss, own.firstEpoch
 	}
-	v := g.judge(ctx, shards, stored, missing > next.loss.UpTo)
+
+	e := evidence{stored: stored, lacksWrite: missing > next.loss.UpTo}
+	if !e.lacksWrite {
+		e.confirmed = g.confirm(ctx, shards)
+	}
+	v := g.judge(ctx, shards, e)
 	next.servers = v.accepted.update(stored.servers)
 	if v.cause != "" {
 		if next, err = g.addLoss(ctx, next, missing, v.cause); err != nil {

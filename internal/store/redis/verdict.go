@@ -39,12 +39,16 @@ type verdict struct {
 	isWaiting bool   // the other shards wait for a confirmation
 }
 
+// evidence is what a node knows about the data, besides the state of the servers.
+type evidence struct {
+	stored     term
+	lacksWrite bool // Redis lacks a write of this node, and no recorded loss covers it
+	confirmed  confirmations
+}
+
 // judge decides whether Redis may have lost data that no recorded loss covers.
-func (g *guard) judge(ctx context.Context, shards survey, stored term, lacksWrite bool) (v verdict) {
-	var confirmed confirmations
-	if !lacksWrite {
-		confirmed = g.confirm(ctx, shards)
-	}
+func (g *guard) judge(ctx context.Context, shards survey, e evidence) (v verdict) {
+	stored, lacksWrite, confirmed := e.stored, e.lacksWrite, e.confirmed
 	var waiting survey
 	for _, s := range shards {
 		switch m := s.server; {
