@@ -2,6 +2,7 @@ package lineage
 
 import (
 	"slices"
+	"strings"
 
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -10,17 +11,21 @@ import (
 // Current implements store.Versions.CurrentVersion.
 func Current(r Reader, q store.VersionQuery) *message.Message {
 	if q.Name != "" {
-		return currentOf(r, r.Row(seriesPrefix+hashOf(q.Name)))
+		return currentOf(r, rowOfSeries(r, q.Name))
 	}
 	if m := r.Message(q.ID); m != nil {
 		return m
 	}
-	// The first ID of a message without a name needs no search.
-	if row := r.Row(seriesPrefix + hashOf(store.SeriesOf(&message.Message{ID: q.ID}))); row != nil {
+
+	// A series without a name is named after its first ID, so that ID needs no search.
+	if row := rowOfSeries(r, store.SeriesOf(&message.Message{ID: q.ID})); row != nil {
 		return currentOf(r, row)
 	}
 	return currentOf(r, findNewest(r, []int64{q.ID}))
 }
+
+// rowOfSeries returns the row of a series, or nil. The argument is a result of store.SeriesOf.
+func rowOfSeries(r Reader, series string) []int64 { return r.Row(seriesPrefix + hashOf(series)) }
 
 // currentOf returns the message with the last of the IDs, or nil.
 func currentOf(r Reader, ids []int64) *message.Message {
@@ -36,7 +41,9 @@ func findNewest(r Reader, ids []int64) (newest []int64) {
 		return nil
 	}
 	for name, row := range r.Rows(seriesPrefix, "") {
-		if slices.ContainsFunc(ids, func(id int64) bool { return hasID(r, name[1:], row, id) }) {
+		hash := strings.TrimPrefix(name, seriesPrefix)
+		isInSeries := func(id int64) bool { return hasID(r, hash, row, id) }
+		if slices.ContainsFunc(ids, isInSeries) {
 			newest = append(newest, lastOf(row))
 		}
 		if len(newest) == len(ids) {
@@ -48,12 +55,23 @@ func findNewest(r Reader, ids []int64) (newest []int64) {
 
 // hasID reports whether the series with the given hash and row has the ID.
 func hasID(r Reader, hash string, row []int64, id int64) bool {
-	if len(row) > 1 && row[0] < id && id < row[1] {
-		for _, chunk := range r.Rows(chunkPrefix+hash, encodeID(id)) {
-			return slices.Contains(chunk, id)
-		}
+	// The row has the first ID and the newest ones. Those between them are in chunks.
+	mayBeInChunk := len(row) > 1 && row[0] < id && id < row[1]
+	if !mayBeInChunk {
+		return slices.Contains(row, id)
 	}
-	return slices.Contains(row, id)
+
+	// A chunk is named after its last ID, so only one can have the ID.
+	_, chunk := firstRow(r, chunkPrefix+hash, encodeID(id))
+	return slices.Contains(chunk, id)
+}
+
+// firstRow returns the first row that r.Rows yields. If there is none, the row is nil.
+func firstRow(r Reader, prefix, from string) (name string, row []int64) {
+	for name, row := range r.Rows(prefix, from) {
+		return name, row
+	}
+	return "", nil
 }
 
 // SkipReplaced implements store.Versions.SkipReplaced.
@@ -69,8 +87,9 @@ func SkipReplaced(r Reader, ids []int64) []int64 {
 
 // nextRun returns the first run that ends with the given ID or later.
 func nextRun(r Reader, id int64) (run store.Run, ok bool) {
-	for name, row := range r.Rows(runPrefix, encodeID(id)) {
-		return store.Run{Before: row[0], Last: decodeID(name[1:])}, true
+	name, row := firstRow(r, runPrefix, encodeID(id))
+	if row == nil {
+		return store.Run{}, false
 	}
-	return run, false
+	return parseRun(name, row), true
 }

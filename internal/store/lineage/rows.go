@@ -50,6 +50,11 @@ func decodeID(s string) int64 {
 
 func runName(last int64) string { return runPrefix + encodeID(last) }
 
+// parseRun returns the run that a row describes.
+func parseRun(name string, row []int64) store.Run {
+	return store.Run{Before: row[0], Last: decodeID(name[len(runPrefix):])}
+}
+
 // lastOf returns the last of the IDs, or 0.
 func lastOf(ids []int64) int64 {
 	if len(ids) == 0 {
@@ -69,7 +74,7 @@ func Export(r Reader) (l store.Lineage) {
 	}
 	l.Adopted = readState(r).adopted
 	for name, row := range r.Rows(runPrefix, "") {
-		l.Runs = append(l.Runs, store.Run{Before: row[0], Last: decodeID(name[1:])})
+		l.Runs = append(l.Runs, parseRun(name, row))
 	}
 	for name, row := range r.Rows(seriesPrefix, "") {
 		var ids []int64

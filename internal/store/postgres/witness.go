@@ -55,10 +55,12 @@ type testimony struct {
 func (w *witness) testify() testimony {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	sent := w.latest.sent.Add(w.slack)
 	t := testimony{
-		node: w.node, term: w.latest.term, number: w.latest.number, highest: max(w.latest.time, w.idLimit),
-		sawEnd: !w.outage.IsZero() && w.outage.Sub(sent) <= maxBlindTime && time.Since(sent) <= maxSwitchoverTime,
+		node:    w.node,
+		term:    w.latest.term,
+		number:  w.latest.number,
+		highest: max(w.latest.time, w.idLimit),
+		sawEnd:  w.sawEnd(),
 	}
 	for _, c := range w.recent {
 		if c.xid != 0 {
@@ -66,6 +68,18 @@ func (w *witness) testify() testimony {
 		}
 	}
 	return t
+}
+
+// sawEnd reports whether this node has used the server until its shutdown, and may therefore confirm
+// a switchover. The caller must hold w.mu.
+func (w *witness) sawEnd() bool {
+	if w.outage.IsZero() {
+		return false
+	}
+	lastUse := w.latest.sent.Add(w.slack)
+	noticedPromptly := w.outage.Sub(lastUse) <= maxBlindTime
+	isRecent := time.Since(lastUse) <= maxSwitchoverTime
+	return noticedPromptly && isRecent
 }
 
 // noteCommit records c, unless the current term is a different one.
@@ -78,10 +92,12 @@ func (w *witness) noteCommit(c commit, currentTerm func() *term) {
 	if c.term != w.latest.term || c.number > w.latest.number {
 		w.latest = c
 	}
-	w.recent = slices.DeleteFunc(w.recent, func(old commit) bool { return old.term != c.term || old.acknowledged.Before(c.sent) })
-	w.recent = append(w.recent, c)
+
+	precedesInWAL := func(old commit) bool { return old.term != c.term || old.acknowledged.Before(c.sent) }
+	w.recent = append(slices.DeleteFunc(w.recent, precedesInWAL), c)
+
 	if c.sent.After(w.outage) {
-		w.outage = time.Time{}
+		w.outage = time.Time{} // The server has come back.
 	}
 }
 

@@ -29,7 +29,10 @@ import (
 // confirmationInterval is the pause between checks while a node waits for other nodes.
 const confirmationInterval = 50 * time.Millisecond
 
-var errUnconfirmed = errors.New("the server has changed, and this node waits for other nodes to confirm that nothing was lost")
+var (
+	errUnconfirmed  = errors.New("the server has changed, and this node waits for other nodes to confirm that nothing was lost")
+	errTermReplaced = errors.New("another node has replaced the term")
+)
 
 // A guard keeps scripts away from a server whose data has not been checked for losses.
 type guard struct {
@@ -100,7 +103,8 @@ func (g *guard) enterStoredTerm(ctx context.Context) error {
 		return err
 	}
 	isChanged := func(s shard) bool { return !s.server.isReplica && !stored.servers.has(s.server) }
-	if stored.isLossDeclared || len(stored.servers) > 0 && slices.ContainsFunc(shards, isChanged) {
+	hasChanged := len(stored.servers) > 0 && slices.ContainsFunc(shards, isChanged)
+	if hasChanged || stored.isLossDeclared {
 		return errors.New("redis has restarted or failed over since a node last used it: start a node and stop it again, so that it checks for lost data")
 	}
 	g.enter(stored, shards)
@@ -146,9 +150,11 @@ func (g *guard) check(ctx context.Context, wanted *masterState) error {
 		return nil
 	}
 	for {
-		err := g.checkOnce(ctx, wanted)
-		if !errors.Is(err, errUnconfirmed) || sleep.For(ctx, confirmationInterval) != nil {
+		if err := g.checkOnce(ctx, wanted); !errors.Is(err, errUnconfirmed) {
 			return err
+		}
+		if sleep.For(ctx, confirmationInterval) != nil {
+			return errUnconfirmed
 		}
 	}
 }
@@ -168,7 +174,7 @@ func (g *guard) checkOnce(ctx context.Context, wanted *masterState) error {
 		return err
 	}
 	for {
-		if done, err := g.settle(ctx, shards, missing); done || err != nil {
+		if err := g.settle(ctx, shards, missing); !errors.Is(err, errTermReplaced) {
 			return err
 		}
 	}
@@ -205,13 +211,15 @@ func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, 
 	return missing, nil
 }
 
-// settle brings the stored term up to date and enters it. It returns false if another node has
-// changed the term meanwhile. The argument "missing" is the result of findMissing.
-func (g *guard) settle(ctx context.Context, shards survey, missing int64) (done bool, err error) {
+// settle brings the stored term up to date and enters it. It returns errTermReplaced if another
+// node was faster, and errUnconfirmed if the term still lacks a server. The argument "missing" is
+// the result of findMissing.
+func (g *guard) settle(ctx context.Context, shards survey, missing int64) error {
 	stored, err := g.readTerm(ctx)
 	if err != nil {
-		return false, err
+		return err
 	}
+	// Redis may have lost the record of a loss too.
 	next := stored
 	if own := g.redis.term.Load(); own.loss.UpTo > stored.loss.UpTo {
 		next.loss, next.firstEpoch = own.loss, own.firstEpoch
@@ -222,25 +230,30 @@ func (g *guard) settle(ctx context.Context, shards survey, missing int64) (done 
 		e.confirmed = g.confirm(ctx, shards)
 	}
 	v := g.judge(ctx, shards, e)
+
 	next.servers = v.accepted.update(stored.servers)
 	if v.cause != "" {
 		if next, err = g.addLoss(ctx, next, missing, v.cause); err != nil {
-			return false, err
+			return err
 		}
 	}
 	if !next.equals(stored) {
-		if ok, err := g.replaceTerm(ctx, stored, next); !ok {
-			return false, err
+		if err := g.replaceTerm(ctx, stored, next); err != nil {
+			return err
 		}
 	}
+
 	g.enter(next, v.accepted)
 	g.witness.raiseCheckpoints(ctx, v.accepted)
 	if v.isWaiting {
-		return true, errUnconfirmed
+		return errUnconfirmed
 	}
+
+	// Every server is settled, so none of this may count for a later change.
 	clear(g.waits)
-	g.formerMasters, g.rebooted = "", nil
-	return true, nil
+	g.formerMasters = ""
+	g.rebooted = nil
+	return nil
 }
 
 // addLoss returns t with a new loss, which is above all IDs that any node may have assigned.
@@ -267,7 +280,9 @@ func (g *guard) enter(t term, shards survey) {
 	if t.loss != own.loss {
 		g.data.setLoss(t.loss)
 		// A starting node does not repeat the warning for an old loss.
-		if len(own.servers) > 0 || t.loss.UpTo > message.IDAt(g.now()) {
+		isStarting := len(own.servers) == 0
+		isRecent := t.loss.UpTo > message.IDAt(g.now())
+		if isRecent || !isStarting {
 			g.log.Warn("redis may have lost messages: clients that resume get gap notices", "reason", t.loss.Cause)
 		}
 	}

@@ -152,13 +152,17 @@ func (g *guard) verifyLastStop(ctx context.Context, stop lastStop) (rebooted ser
 		// A server that was already running before the node stopped has not restarted, so it can be
 		// a new master only through a failover. The extra second allows for Redis rounding its
 		// uptime.
-		if !s.server.isReplica && s.server.uptime <= g.now().Sub(stop.Time)+time.Second {
+		hasRestarted := s.server.uptime <= g.now().Sub(stop.Time)+time.Second
+		if hasRestarted && !s.server.isReplica {
 			rebooted = append(rebooted, s.server.id())
 		}
 	}
-	if !shards.isComplete() || !maps.EqualFunc(found, stop.Checkpoints, func(got, want int64) bool { return want > 0 && got >= want }) {
+	covers := func(got, want int64) bool { return want > 0 && got >= want }
+	hasCheckpoints := shards.isComplete() && maps.EqualFunc(found, stop.Checkpoints, covers)
+	if !hasCheckpoints {
 		return nil, errors.New("redis lacks it")
 	}
+
 	names := []string{g.keyspace.witnessesName(), g.keyspace.limitsName()}
 	call := scriptCall{succeedScript, names, []string{stop.Node, formatID(stop.IDLimit)}}
 	isNext, err := g.redis.runUnguarded(ctx, []scriptCall{call})[0].AsBool()

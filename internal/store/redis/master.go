@@ -56,18 +56,26 @@ func (m *masterState) countReplicasAt(offset int64) (n int) {
 // hasEvictionPolicy reports whether the server's policy evicts keys when it is full. It ignores
 // maxmemory, which can be set at any time. If the host hides the policy, only an eviction shows it.
 func (m *masterState) hasEvictionPolicy() bool {
-	return m.policy != "noeviction" && (m.policy != "" || m.evicted > 0)
+	if m.policy == "" {
+		return m.evicted > 0
+	}
+	return m.policy != "noeviction"
 }
 
 // mayEvict reports whether the server may evict keys with its current configuration.
 func (m *masterState) mayEvict() bool {
-	return m.hasEvictionPolicy() && (!m.isUnlimited || m.evicted > 0)
+	mayFill := !m.isUnlimited || m.evicted > 0
+	return m.hasEvictionPolicy() && mayFill
 }
 
 // isNearlyFull reports whether the server may evict Redis keys before the next health check. A
 // server that has evicted before is expected to do so again.
 func (m *masterState) isNearlyFull() bool {
-	return m.hasEvictionPolicy() && (m.evicted > 0 || m.maxMemory > 0 && m.usedMemory > m.maxMemory/4*3)
+	if !m.hasEvictionPolicy() {
+		return false
+	}
+	isNearLimit := m.maxMemory > 0 && m.usedMemory > m.maxMemory/4*3
+	return isNearLimit || m.evicted > 0
 }
 
 // String formats the state for the scripts: the run ID, "=", the number of evictions, and a sign.

@@ -20,9 +20,17 @@ import (
 
 var confirmScript = newScript("allow-oom", false, []string{"poll", "confirm"})
 
-// confirmationWait is how long a node waits for the other nodes to confirm a server. A node that
-// has not used the shard before waits twice as long, so that the others decide first.
+// confirmationWait is how long a node waits for the other nodes to confirm a server.
 const confirmationWait = 2 * time.Second
+
+// waitFor returns that time for a shard. A node that has not used the shard before waits twice as
+// long, so that the others decide first.
+func waitFor(hasWatched bool) time.Duration {
+	if hasWatched {
+		return confirmationWait
+	}
+	return 2 * confirmationWait
+}
 
 // The values of store.Loss.Cause.
 const (
@@ -46,39 +54,89 @@ type evidence struct {
 	confirmed  confirmations
 }
 
+// A finding says what a node has found out about the server of one shard.
+type finding int
+
+const (
+	isSound       finding = iota // it has all writes, or its losses are recorded
+	isNoMaster                   // it is a replica, which the node must not use
+	awaitsNodes                  // the other nodes still have time to confirm it
+	hadNoWitness                 // it may have lost writes, and no node was running
+	hasSilentNode                // it may have lost the writes of a node that stays silent
+)
+
 // judge decides whether Redis may have lost data that no recorded loss covers.
 func (g *guard) judge(ctx context.Context, shards survey, e evidence) (v verdict) {
-	stored, lacksWrite, confirmed := e.stored, e.lacksWrite, e.confirmed
 	var waiting survey
 	for _, s := range shards {
-		switch m := s.server; {
-		case g.hasAccepted(m), stored.servers.has(m), g.isFirstServer(&s, stored):
-		case m.isReplica:
-			continue
-		case slices.Contains(g.rebooted, m.id()):
-		case g.isAddedShard(ctx, m, stored):
-		case g.witness.hasWatched(&s) && confirmed.byAll(m):
-		case !g.hasWaitedFor(&s):
+		switch g.examine(ctx, &s, e) {
+		case isSound:
+			v.accepted = append(v.accepted, s)
+		case isNoMaster:
+		case awaitsNodes:
 			waiting = append(waiting, s)
-			continue
-		case !g.witness.hasWatched(&s):
+		case hadNoWitness:
+			v.accepted = append(v.accepted, s)
 			v.cause = causeUnwatched
-		case !g.isMeantToKeepWrites(m):
+		case hasSilentNode:
+			v.accepted = append(v.accepted, s)
 			v.cause = causeSilentNode
 		}
-		v.accepted = append(v.accepted, s)
 	}
+
+	// A certain cause replaces a precaution.
 	switch {
-	case lacksWrite:
+	case e.lacksWrite:
 		v.cause = causeMissingWrite
-	case stored.isLossDeclared:
+	case e.stored.isLossDeclared:
 		v.cause = causeDeclared
-	case v.cause == "":
+	}
+
+	if v.cause == "" {
 		v.isWaiting = len(waiting) > 0
 		return v
 	}
-	v.accepted = append(v.accepted, waiting...) // A loss applies to all shards.
+	// A loss applies to all shards, so a confirmation would gain nothing.
+	v.accepted = append(v.accepted, waiting...)
 	return v
+}
+
+// examine applies the first rule that fits the server of s. It counts the time for which the server
+// has awaited the other nodes.
+func (g *guard) examine(ctx context.Context, s *shard, e evidence) finding {
+	m := s.server
+	wasChecked := g.hasAccepted(m) || e.stored.servers.has(m)
+	if wasChecked || g.isFirstServer(s, e.stored) {
+		return isSound
+	}
+	if m.isReplica {
+		return isNoMaster
+	}
+
+	// The server has the checkpoints of this node's last stop.
+	if slices.Contains(g.rebooted, m.id()) {
+		return isSound
+	}
+	// The server has replaced no other, so it had nothing to lose.
+	if g.isAddedShard(ctx, m, e.stored) {
+		return isSound
+	}
+	// Nodes that have all just started would confirm any server, because they miss no write.
+	hasWatched := g.witness.hasWatched(s)
+	if hasWatched && e.confirmed.byAll(m) {
+		return isSound
+	}
+
+	if g.countWait(m) < waitFor(hasWatched) {
+		return awaitsNodes
+	}
+	if !hasWatched {
+		return hadNoWitness
+	}
+	if !g.isMeantToKeepWrites(m) {
+		return hasSilentNode
+	}
+	return isSound
 }
 
 // isFirstServer reports whether no other server is known to have held the data of s.
@@ -92,10 +150,17 @@ func (g *guard) isFirstServer(s *shard, stored term) bool {
 // isAddedShard reports whether m has joined a Redis Cluster without replacing any master.
 func (g *guard) isAddedShard(ctx context.Context, m *masterState, stored term) bool {
 	t := g.redis.topology
+	if !t.pool.isCluster() || len(stored.servers) == 0 {
+		return false
+	}
+	if m.promotion != "" {
+		return false // It was the replica of another master.
+	}
+
 	isGone := func(id string) bool {
 		return !t.loadMasters().anyMaster(func(other *masterState) bool { return other.id() == id })
 	}
-	if !t.pool.isCluster() || m.promotion != "" || len(stored.servers) == 0 || slices.ContainsFunc(stored.servers, isGone) {
+	if slices.ContainsFunc(stored.servers, isGone) {
 		return false
 	}
 	t.refreshMasters(ctx) // A master may have restarted since the last health check.
@@ -117,20 +182,17 @@ type serverWait struct {
 	lastCheck time.Time
 }
 
-// hasWaitedFor reports whether the other nodes have had their time to confirm the server of s. That
-// time begins with the first call. A long pause between two calls hardly counts, because it usually
-// means that Redis did not answer, and then no other node could confirm the server either.
-func (g *guard) hasWaitedFor(s *shard) bool {
-	wait, hasBegun := g.waits[s.server.id()]
+// countWait adds the time since its last call to the wait for m, and returns the total. A long pause
+// between two calls hardly counts, because it usually means that Redis did not answer, and then no
+// other node could confirm the server either.
+func (g *guard) countWait(m *masterState) time.Duration {
+	wait, hasBegun := g.waits[m.id()]
 	if hasBegun {
 		wait.elapsed += min(time.Since(wait.lastCheck), probeInterval)
 	}
 	wait.lastCheck = time.Now()
-	g.waits[s.server.id()] = wait
-	if g.witness.hasWatched(s) {
-		return wait.elapsed >= confirmationWait
-	}
-	return wait.elapsed >= 2*confirmationWait
+	g.waits[m.id()] = wait
+	return wait.elapsed
 }
 
 // confirmations is the reply of confirm.lua, with one element for each node. It is nil if unknown.

@@ -114,12 +114,13 @@ func TestVerdictOnAChangedServer(t *testing.T) {
 func TestOutageDoesNotCountAsWaitingForOtherNodes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		g := &guard{witness: &witness{}, waits: map[string]serverWait{}}
-		s := &shard{server: &masterState{runID: "a"}}
-		g.hasWaitedFor(s)
+		s := newSituation()
+		s.hasJustStarted()
+		isWaiting := func() bool { return s.judge(t.Context(), survey{{tag: "0", server: s.server}}, s.evidence).isWaiting }
+		isWaiting()
 		time.Sleep(time.Minute) // The bubble's clock is simulated.
 		recovered := time.Now()
-		for !g.hasWaitedFor(s) {
+		for isWaiting() {
 			time.Sleep(confirmationInterval)
 		}
 		if waited := time.Since(recovered); waited <= confirmationWait || waited > 2*confirmationWait {

@@ -98,22 +98,30 @@ func (w *witness) noteAppends(entries []store.Entry, results []error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i, err := range results {
-		id := entries[i].ID
-		if duplicate, ok := errors.AsType[*store.DuplicateError](err); ok {
-			id = duplicate.ID // The node may not have learned the outcome of the original append.
-		} else if err != nil {
+		duplicate, isDuplicate := errors.AsType[*store.DuplicateError](err)
+		if err != nil && !isDuplicate {
 			continue
 		}
 		w.count++
-		at := w.count % checkedAppends
-		if len(w.appends) == slotCount {
-			at = slotOfKey(entries[i].Key)
+		seen := seenAppend{key: entries[i].Key, id: entries[i].ID, date: date, number: w.count}
+		place := &w.appends[w.indexOf(seen)]
+
+		if isDuplicate {
+			seen.id = duplicate.ID // The node may not have learned the outcome of the original append.
+			if seen.id <= place.id {
+				continue // An old duplicate must not displace a later append.
+			}
 		}
-		// An old duplicate must not displace a later append.
-		if err == nil || id > w.appends[at].id {
-			w.appends[at] = seenAppend{entries[i].Key, id, date, w.count}
-		}
+		*place = seen
 	}
+}
+
+// indexOf returns the index of a in w.appends.
+func (w *witness) indexOf(a seenAppend) int {
+	if len(w.appends) == slotCount {
+		return slotOfKey(a.key)
+	}
+	return a.number % checkedAppends
 }
 
 // forget drops all that the witness knows.
@@ -134,18 +142,27 @@ func (w *witness) findMissing(ctx context.Context, s *shard, isNew bool) (date i
 	if c == nil || s.server.isReplica {
 		return 0, nil
 	}
-	// A checkpoint that an unchanged server has evicted is no loss here, because the dataTracker
-	// handles evictions. But if INFO was sent outside a script, the server may have changed
-	// unnoticed: a proxy can answer with the same ID for a new server.
-	mayBeEvicted := !isNew && !s.server.isDirect && s.checkpoint == 0 && s.server.evicted > 0
-	if s.checkpoint < c.durable && !mayBeEvicted {
+	if c.isLostBy(s, isNew) {
 		date = c.durable
-	}
-	if date == 0 && !isNew {
+	} else if !isNew {
 		return 0, nil
 	}
 	appendDate, err := w.findMissingAppend(ctx, w.latestAppends(s, c.durable-appendOverlap))
 	return max(date, appendDate), err
+}
+
+// isLostBy reports whether the server of s has lost the durable value of c.
+func (c *checkpoint) isLostBy(s *shard, isNew bool) bool {
+	if s.checkpoint >= c.durable {
+		return false
+	}
+
+	// An eviction by an unchanged server is no loss here, because the dataTracker handles evictions.
+	// But if INFO was sent outside a script, the server may have changed unnoticed: a proxy can
+	// answer with the same ID for a new server.
+	isUnchanged := !isNew && !s.server.isDirect
+	mayBeEvicted := s.checkpoint == 0 && s.server.evicted > 0
+	return !isUnchanged || !mayBeEvicted
 }
 
 // latestAppends returns the latest appends to s that are dated after the given ID, newest first.
@@ -193,8 +210,11 @@ func (w *witness) accept(shards survey, known serverIDs) {
 		if s.server.isReplica {
 			continue
 		}
+
 		c.durable = min(c.durable, s.checkpoint)
-		if !known.has(s.server) || s.checkpoint < c.pending || s.server.offset < c.pendingOffset {
+		// The offset of a pending value means nothing in another history of the data.
+		hasGoneBack := s.checkpoint < c.pending || s.server.offset < c.pendingOffset
+		if hasGoneBack || !known.has(s.server) {
 			c.pending = 0
 		}
 		if w.redis.waitsForReplicas() && !s.server.isCached {

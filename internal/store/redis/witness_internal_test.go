@@ -2,9 +2,13 @@ package redis
 
 import (
 	"context"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/redis/rueidis"
+
+	"gopush/internal/store"
 )
 
 // DoMulti stands for the search for appends, of which these tests make none.
@@ -61,6 +65,36 @@ func TestCheckpointIsDurableOnceAReplicaHasIt(t *testing.T) {
 		s.witness.accept(survey{{tag: "0", server: &c.server, checkpoint: c.checkpoint}}, serverIDs{"old/"})
 		if got := *s.witness.checkpoints["0"]; got != c.want {
 			t.Errorf("%s: the checkpoint is %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestWitnessKeepsTheLatestAppendOfEachSlot(t *testing.T) {
+	t.Parallel()
+	db := database{redis: &caller{pool: &pool{Client: modeClient{mode: rueidis.ClientModeCluster}}}, now: time.Now}
+	w := newWitness(db, &dataTracker{})
+	for _, step := range []struct {
+		name   string
+		id     int64
+		result error
+		want   int64
+	}{
+		{"an append", 5, nil, 5},
+		{"a failure", 6, store.ErrUnknown, 5},
+		{"an old duplicate", 7, &store.DuplicateError{ID: 4}, 5},
+		{"the duplicate of the failure", 8, &store.DuplicateError{ID: 6}, 6},
+		{"an append after a loss", 3, nil, 3},
+	} {
+		e := store.Entry{Key: "k"}
+		e.ID = step.id
+		w.noteAppends([]store.Entry{e}, []error{step.result})
+
+		var got []int64
+		for _, a := range w.latestAppends(&shard{ranges: []slotRange{{last: slotCount - 1}}}, 0) {
+			got = append(got, a.id)
+		}
+		if !slices.Equal(got, []int64{step.want}) {
+			t.Errorf("after %s, the witness looks for the IDs %v, want only %d", step.name, got, step.want)
 		}
 	}
 }
