@@ -10,7 +10,6 @@ import (
 
 	"gopush/internal/base/fair"
 	"gopush/internal/base/sleep"
-	"gopush/internal/gateway"
 	"gopush/internal/store"
 )
 
@@ -28,15 +27,23 @@ const (
 	storeTimeout = 2 * time.Second
 )
 
+// Gateway is the part of gateway.Gateway that knows the backends.
+type Gateway interface {
+	// Backends returns a new map that says until when each address may use the reserve.
+	Backends() map[fair.Address]time.Time
+	AddBackend(from fair.Address, until time.Time)
+	NeedsBackends() bool
+}
+
 // A Keeper stores the addresses that have sent API keys to a gateway.
 type Keeper struct {
 	items   store.Items
-	gateway *gateway.Gateway
+	gateway Gateway
 	saved   map[fair.Address]time.Time // the expiry times in the store
 }
 
 // New returns a Keeper.
-func New(items store.Items, g *gateway.Gateway) *Keeper {
+func New(items store.Items, g Gateway) *Keeper {
 	return &Keeper{items: items, gateway: g, saved: map[fair.Address]time.Time{}}
 }
 
