@@ -129,9 +129,10 @@ func TestForgetRemovesTokenFromCache(t *testing.T) {
 func TestOtherNodesAreNotifiedAfterStoreDeletesToken(t *testing.T) {
 	t.Parallel()
 	a, _, s, c := newTwoNodes(t)
-	var notified []string
+	var notified []int // the number of tags in each notice
 	b := auth.NewSharedTokens(s, c.Now, func(key string, tags []uint64) {
-		notified = append(notified, fmt.Sprint(key, " ", len(tags)))
+		expect(t, "the key of the notice", key, "k")
+		notified = append(notified, len(tags))
 		a.Forget(key, tags...)
 	})
 	for _, token := range []string{"a", "b", "c"} {
@@ -147,7 +148,7 @@ func TestOtherNodesAreNotifiedAfterStoreDeletesToken(t *testing.T) {
 	revoke(t, b, "k")
 	wantCheck(t, a, "k", "c", message.ErrUnknownKey)
 	b.Forget("k", tags...)
-	if diff := cmp.Diff([]string{"k 1", "k 1", "k 0"}, notified); diff != "" {
+	if diff := cmp.Diff([]int{1, 1, 0}, notified); diff != "" {
 		t.Errorf("notifications (-want +got):\n%s", diff)
 	}
 }

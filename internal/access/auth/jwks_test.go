@@ -281,8 +281,10 @@ func TestErrorsDoNotContainSecretsOfTheURL(t *testing.T) {
 	for _, scheme := range []string{"http://", "https://"} {
 		j := newJWT(t, auth.JWTConfig{JWKSURL: scheme + "hunter2:hunter2@" + strings.TrimPrefix(p.url, "http://") + "/keys?key=hunter2"})
 		_, err := j.Connection(t.Context(), signEdDSA(t, newKey(), "a"))
-		if text := fmt.Sprint(err, j.KeySetProblem()); strings.Contains(text, "hunter2") || !strings.Contains(text, "/keys") {
-			t.Errorf("the errors are %s, want the path without the secrets", text)
+		for _, err := range []error{err, j.KeySetProblem()} {
+			if text := fmt.Sprint(err); strings.Contains(text, "hunter2") || !strings.Contains(text, "/keys") {
+				t.Errorf("the error is %s, want the path without the secrets", text)
+			}
 		}
 	}
 }

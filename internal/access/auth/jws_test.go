@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"gopush/internal/access/auth"
+	"gopush/internal/message"
 )
 
 // unsigned returns a token with the given header and claims, and a wrong signature.
@@ -36,16 +37,23 @@ func TestMalformedPartsAreNamed(t *testing.T) {
 
 func TestOnlyThreePartsInBase64LookLikeAJWT(t *testing.T) {
 	t.Parallel()
-	expect(t, "valid", auth.LooksLikeJWT("bearer azAZ.09-_.+/="), "true")
+	expect(t, "valid", auth.LooksLikeJWT("bearer azAZ.09-_.+/="), true)
 	for _, token := range []string{"a..c", "a.b.", "a.b", "a!b.c", "a.b.{", "a.b.[", "a.b.:", "a.b.!", "Basic a.b.c"} {
-		expect(t, token, auth.LooksLikeJWT(token), "false")
+		expect(t, token, auth.LooksLikeJWT(token), false)
 	}
 }
 
 func TestOnlyTokensWithASharedSecretAreQuick(t *testing.T) {
 	t.Parallel()
 	j := newHMAC(t)
-	expect(t, "quick", []bool{j.IsQuick(unsigned(`{"alg":"HS512"}`, `{}`)), j.IsQuick("text"), j.IsQuick(unsigned(`{"alg":"RS256"}`, `{}`))}, "[true true false]")
+	for token, want := range map[string]bool{
+		"text":                            true,
+		unsigned(`{"alg":"HS512"}`, `{}`): true,
+		unsigned(`{"alg":"RS256"}`, `{}`): false,
+		unsigned(`{"alg":"HS256"}`, strings.Repeat(" ", 2000)): false,
+	} {
+		expect(t, token, j.IsQuick(token), want)
+	}
 }
 
 func TestDamagedOptionsOfListedKeysAreIgnored(t *testing.T) {
@@ -55,10 +63,10 @@ func TestDamagedOptionsOfListedKeysAreIgnored(t *testing.T) {
 		"a":{"b64info":"MTIz","data":1,"b64data":"MTIz!","override":{"presence":null,"join_leave":{"value":7}}},
 		"b":{"info":1,"b64data":7},
 		"c":{"b64info":"ew"}}}`))
-	a := c.Subs["a"]
-	expect(t, "the user", fmt.Sprint(c.Identity(), c.Meta == nil, err), "{ann  7} true <nil>")
-	expect(t, "a", fmt.Sprintf("%s %s %t", a.Info, a.Data, a.Override == auth.Override{}), "123 1 true")
-	expect(t, "b and c", c.Subs["b"].Info == nil && c.Subs["c"].Info == nil, "true")
+	wantError(t, "Connection", err, nil)
+	expect(t, "the identity", c.Identity(), message.Identity{User: "ann", IssuedAt: 7})
+	expect(t, "meta", c.Meta, nil)
+	expect(t, "the options", c.Subs, map[string]auth.Options{"a": {Info: []byte("123"), Data: []byte("1")}, "b": {}, "c": {}})
 }
 
 func TestTokenWithoutAKeyIDIsTriedWithFewKeys(t *testing.T) {
@@ -74,5 +82,5 @@ func TestTokenWithoutAKeyIDIsTriedWithFewKeys(t *testing.T) {
 func TestRefusalNamesTheMissingSecret(t *testing.T) {
 	t.Parallel()
 	_, err := newJWT(t, auth.JWTConfig{PublicKey: publicPEM(t, newKey())}).Connection(t.Context(), signHMAC(t, `{}`))
-	expect(t, fmt.Sprint(err), strings.Contains(fmt.Sprint(err), "needs jwt.hmac_secret"), "true")
+	expect(t, fmt.Sprint(err), strings.Contains(fmt.Sprint(err), "needs jwt.hmac_secret"), true)
 }

@@ -2,11 +2,14 @@ package auth_test
 
 import (
 	"context"
+	"crypto/rand"
+	"crypto/rsa"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,10 +24,14 @@ func TestSubscriptionTokensCanHaveKeysOfTheirOwn(t *testing.T) {
 		j := newJWT(t, cfg)
 		c, err := j.Admit(t.Context(), "k", signHMAC(t, `{"channel":"k"}`))
 		id := j.SigningKeyOf(c.Signer)
-		expect(t, name, fmt.Sprint(err, j.Trusts(c.Signer), j.HasSigningKey(id)), "<nil> true true")
+		wantError(t, name+": Admit", err, nil)
+		expect(t, name+": Trusts", j.Trusts(c.Signer), true)
+		expect(t, name+": HasSigningKey", j.HasSigningKey(id), true)
 
-		err = j.Replace(t.Context(), auth.JWTConfig{PublicKey: []byte(`{"keys":[]}`)})
-		expect(t, name+", replaced by an empty set", fmt.Sprint(err, j.Enabled(), j.Trusts(c.Signer), j.HasSigningKey(id)), "<nil> true false false")
+		wantError(t, name+": Replace by an empty set", j.Replace(t.Context(), auth.JWTConfig{PublicKey: []byte(`{"keys":[]}`)}), nil)
+		expect(t, name+": Enabled with the empty set", j.Enabled(), true)
+		expect(t, name+": Trusts with the empty set", j.Trusts(c.Signer), false)
+		expect(t, name+": HasSigningKey with the empty set", j.HasSigningKey(id), false)
 	}
 }
 
@@ -58,20 +65,23 @@ func TestKeySetIsFetchedAgainAndItsChangesAreLogged(t *testing.T) {
 		var log strings.Builder
 		cfg.Log, cfg.JWKSMaxAge = slog.New(slog.NewTextHandler(&log, nil)), 3*time.Minute
 		j, first, empty := newJWT(t, cfg), p.body, `{"keys":[]}`
-		expect(t, "before the first fetch", j.KeySetProblem(), "<nil>")
+		wantError(t, "before the first fetch", j.KeySetProblem(), nil)
+		expect(t, "Enabled", j.Enabled(), true)
 
 		for i, step := range []struct {
-			body string
-			runs time.Duration
-			want string // the fetches, the lines in the log, and whether the keys are too old
+			body     string
+			runs     time.Duration
+			fetches  int64
+			logLines int
+			isTooOld bool
 		}{
-			{empty, 30 * time.Second, "3 1 false"},
-			{"broken", 4 * time.Minute, "24 1 false"},
-			{first, 2 * time.Minute, "2 1 false"},
-			{"broken", time.Minute, "6 1 false"},
-			{"broken", 2 * time.Minute, "12 0 true"},
-			{first, time.Minute, "1 1 false"},
-			{jwksOf(map[string]any{"1": newKey()}), time.Minute, "1 1 false"},
+			{empty, 30 * time.Second, 3, 1, false},
+			{"broken", 4 * time.Minute, 24, 1, false},
+			{first, 2 * time.Minute, 2, 1, false},
+			{"broken", time.Minute, 6, 1, false},
+			{"broken", 2 * time.Minute, 12, 0, true},
+			{first, time.Minute, 1, 1, false},
+			{jwksOf(map[string]any{"1": newKey()}), time.Minute, 1, 1, false},
 		} {
 			log.Reset()
 			p.publish(http.StatusOK, step.body)
@@ -81,7 +91,9 @@ func TestKeySetIsFetchedAgainAndItsChangesAreLogged(t *testing.T) {
 			time.Sleep(time.Millisecond)
 
 			isTooOld := strings.Contains(fmt.Sprint(j.KeySetProblem()), "jwks_max_age")
-			expect(t, fmt.Sprint("step ", i), fmt.Sprint(p.fetches.Swap(0), strings.Count(log.String(), "\n"), isTooOld), step.want)
+			expect(t, fmt.Sprint("the fetches of step ", i), p.fetches.Swap(0), step.fetches)
+			expect(t, fmt.Sprint("the log lines of step ", i), strings.Count(log.String(), "\n"), step.logLines)
+			expect(t, fmt.Sprint("the keys are too old after step ", i), isTooOld, step.isTooOld)
 		}
 	})
 }
@@ -89,15 +101,20 @@ func TestKeySetIsFetchedAgainAndItsChangesAreLogged(t *testing.T) {
 func TestReloadWaitsOnlyForANewKeySet(t *testing.T) {
 	withProvider(t, func(t *testing.T, p *provider, cfg auth.JWTConfig) {
 		j := newJWT(t, cfg)
-		for _, step := range [][2]string{
-			{"https://provider.test/", "0 false"},
-			{"https://provider.test/moved", "1 false"},
-			{"http://provider.test/moved", "1 false"},
-			{"https://provider.test/loop", "0 true"},
+		for _, step := range []struct {
+			url        string
+			fetches    int64
+			hasProblem bool
+		}{
+			{"https://provider.test/", 0, false},
+			{"https://provider.test/moved", 1, false},
+			{"http://provider.test/moved", 1, false},
+			{"https://provider.test/loop", 0, true},
 		} {
-			cfg.JWKSURL = step[0]
-			expect(t, "the reload", j.Replace(t.Context(), cfg), "<nil>")
-			expect(t, step[0], fmt.Sprint(p.fetches.Swap(0), j.KeySetProblem() != nil), step[1])
+			cfg.JWKSURL = step.url
+			wantError(t, "the reload", j.Replace(t.Context(), cfg), nil)
+			expect(t, "the fetches of "+step.url, p.fetches.Swap(0), step.fetches)
+			expect(t, step.url+" has a problem", j.KeySetProblem() != nil, step.hasProblem)
 		}
 	})
 }
@@ -109,8 +126,65 @@ func TestOldKeysAreWithdrawnOnlyAfterAFetchHasFailed(t *testing.T) {
 		cfg.JWKSMaxAge = time.Minute
 		j := newJWT(t, cfg)
 		c, err := j.Connection(t.Context(), signEdDSA(t, key, "1"))
+		wantError(t, "Connection", err, nil)
 
 		time.Sleep(time.Hour) // The node is frozen.
-		expect(t, "the signer", fmt.Sprint(err, j.Replace(t.Context(), cfg), j.Trusts(c.Signer)), "<nil> <nil> true")
+		wantError(t, "Replace", j.Replace(t.Context(), cfg), nil)
+		expect(t, "Trusts", j.Trusts(c.Signer), true)
+	})
+}
+
+func TestRestrictingAKeyToOneAlgorithmWithdrawsTheOthers(t *testing.T) {
+	t.Parallel()
+	key, err := rsa.GenerateKey(rand.Reader, 1024)
+	if err != nil {
+		t.Fatal(err)
+	}
+	set := jwksOf(map[string]any{"1": key})
+	j := newJWT(t, auth.JWTConfig{PublicKey: []byte(set)})
+	c, err := j.Connection(t.Context(), sign(t, "RS384", key, "1", `{}`))
+	wantError(t, "Connection", err, nil)
+
+	restricted := strings.Replace(set, `"kty"`, `"alg":"RS256","kty"`, 1)
+	wantError(t, "Replace", j.Replace(t.Context(), auth.JWTConfig{PublicKey: []byte(restricted)}), nil)
+	expect(t, "Trusts", j.Trusts(c.Signer), false)
+}
+
+func TestRisksOfAKeySetAreReported(t *testing.T) {
+	withProvider(t, func(t *testing.T, p *provider, cfg auth.JWTConfig) {
+		p.publish(http.StatusOK, `{"keys":[{"kty":"RSA","e":"AQAB","n":"`+strings.Repeat("_", 172)+`"}]}`)
+		j := newHMAC(t)
+		expect(t, "the risks without a key set", j.KeySetRisks(), nil)
+		j = newJWT(t, cfg)
+		wantCause(t, j, signEdDSA(t, newKey(), "1"), auth.ErrNoKey, "an unknown key")
+		expect(t, "the number of risks", len(j.KeySetRisks()), 1)
+	})
+}
+
+func TestStoppingNodeDoesNotWarnOfItsFetch(t *testing.T) {
+	withProvider(t, func(t *testing.T, p *provider, cfg auth.JWTConfig) {
+		var log strings.Builder
+		stopped, stop := context.WithCancel(t.Context())
+		stop()
+		p.publish(http.StatusBadGateway, "")
+		j := newJWT(t, auth.JWTConfig{Client: cfg.Client, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		wantError(t, "Replace", j.Replace(stopped, cfg), nil)
+		expect(t, "the log", log.String(), "")
+	})
+}
+
+func TestReloadDuringAFetchStartsNoSecondOne(t *testing.T) {
+	withProvider(t, func(t *testing.T, p *provider, cfg auth.JWTConfig) {
+		p.wait = make(chan struct{})
+		j, token := newJWT(t, cfg), signEdDSA(t, newKey(), "1")
+		var clients sync.WaitGroup
+		for range 2 {
+			clients.Go(func() { wantCause(t, j, token, auth.ErrSignature, "a token of another key") })
+			synctest.Wait()
+			wantError(t, "Replace", j.Replace(t.Context(), cfg), nil)
+		}
+		close(p.wait)
+		clients.Wait()
+		p.wantFetches(t, 1, "two clients")
 	})
 }

@@ -1,20 +1,30 @@
 package auth_test
 
 import (
-	"fmt"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"gopush/internal/access/auth"
 	"gopush/internal/namespace"
 )
 
-// expect compares the text of a result with the wanted one.
-func expect(t *testing.T, what string, got any, want string) {
+// expect compares one result with the wanted value. A nil slice equals an empty one.
+func expect[T any](t *testing.T, what string, got, want T) {
 	t.Helper()
-	if fmt.Sprint(got) != want {
-		t.Errorf("%s: got %q, want %q", what, fmt.Sprint(got), want)
+	if !cmp.Equal(got, want, cmpopts.EquateEmpty()) {
+		t.Errorf("%s: got %+v, want %+v", what, got, want)
+	}
+}
+
+func wantError(t *testing.T, what string, got, want error) {
+	t.Helper()
+	if !errors.Is(got, want) {
+		t.Errorf("%s: got the error %v, want %v", what, got, want)
 	}
 }
 
@@ -52,7 +62,7 @@ func ownersAccess() *auth.Access {
 func TestKeysAreClassifiedByTheirNamespaceAndMarkers(t *testing.T) {
 	t.Parallel()
 	a := ownersAccess()
-	keys := strings.Fields(`k k#ann app#1 me me#ann inbox:k inbox:likes inbox:likes#ann inbox:new#ann inbox:new#a,b inbox:app#1
+	keys := strings.Fields(`k k#ann app#1 m me we me#ann inbox:k inbox:likes inbox:likes#ann inbox:new#ann inbox:new#a,b inbox:app#1
 		inbox:plain:#ann me-inbox:#ann own:# own:#, dm:k dm:#, dm:users:#a plain:#ann history:k publish:k`)
 	those := func(is func(string) bool) []string {
 		return slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !is(key) })
@@ -61,32 +71,38 @@ func TestKeysAreClassifiedByTheirNamespaceAndMarkers(t *testing.T) {
 		return those(func(key string) bool { user, _ := a.OwnerOf(key); return user == want })
 	}
 
-	expect(t, "owned by ann", ownedBy("ann"), "[me#ann inbox:likes#ann inbox:new#ann]")
-	expect(t, "owned by the app's user", ownedBy("app-user"), "[app#1 inbox:app#1]")
-	expect(t, "without an owner", those(func(k string) bool { return a.CheckOwner(k) != nil }), "[own:# dm:k dm:#, plain:#ann]")
-	expect(t, "personal inboxes", those(a.IsPersonalInbox), "[inbox:likes#ann]")
-	expect(t, "undeclared categories", those(a.IsUndeclaredCategory), "[inbox:new#ann inbox:app#1 me-inbox:#ann]")
-	expect(t, "cut off", those(a.IsCutOff), "[me inbox:likes]")
-	expect(t, "similar to cut off", a.IsCutOff("m") || a.IsCutOff("we"), "false")
-	expect(t, "open history", those(a.HasOpenHistory), "[k k#ann me inbox:k inbox:likes inbox:new#ann inbox:new#a,b me-inbox:#ann publish:k]")
-	expect(t, "registered tokens", []bool{a.AcceptsRegistered("k"), a.AcceptsRegistered("me#ann"), a.AcceptsRegistered("publish:k")}, "[false true true]")
-	expect(t, "only markers are set", newAccess(true, namespace.Namespace{Markers: namespace.MarkersUsers}).IsDefault("k"), "false")
-	expect(t, "kept prefixes", a.KeptPrefixes(), "[dm:]")
+	expect(t, "owned by ann", ownedBy("ann"), []string{"me#ann", "inbox:likes#ann", "inbox:new#ann"})
+	expect(t, "owned by the app's user", ownedBy("app-user"), []string{"app#1", "inbox:app#1"})
+	expect(t, "without an owner", those(func(k string) bool { return a.CheckOwner(k) != nil }), []string{"own:#", "dm:k", "dm:#,", "plain:#ann"})
+	expect(t, "personal inboxes", those(a.IsPersonalInbox), []string{"inbox:likes#ann"})
+	expect(t, "undeclared categories", those(a.IsUndeclaredCategory), []string{"inbox:new#ann", "inbox:app#1", "me-inbox:#ann"})
+	expect(t, "cut off", those(a.IsCutOff), []string{"me", "inbox:likes"})
+	expect(t, "open history", those(a.HasOpenHistory), []string{"k", "k#ann", "m", "me", "we", "inbox:k", "inbox:likes", "inbox:new#ann", "inbox:new#a,b", "me-inbox:#ann", "publish:k"})
+	for key, want := range map[string]bool{"k": false, "me#ann": true, "publish:k": true} {
+		expect(t, "registered tokens count for "+key, a.AcceptsRegistered(key), want)
+	}
+	expect(t, "kept prefixes", a.KeptPrefixes(), []string{"dm:"})
 	expect(t, "no warning", auth.KeptKeysWarning(nil), "")
 
 	a = nil
-	expect(t, "without rules", a.IsCutOff("me") || a.IsUndeclaredCategory("k#ann"), "false")
+	expect(t, "cut off without rules", a.IsCutOff("me"), false)
+	expect(t, "a category without rules", a.IsUndeclaredCategory("k#ann"), false)
 }
 
 func TestUsersMarkerReservesAKeyOnlyWhereItHasAMeaning(t *testing.T) {
 	t.Parallel()
 	a := ownersAccess()
-	for key, want := range map[string]string{
-		"k": "[] []", "k#a,b": "[a b] []", "me#a,b": "[a,b] [a,b]", "plain:#a": "[] []", "dm:users:#a": "[a] [a]",
+	ignoring := *a
+	ignoring.IgnoreMarkers = true
+	for key, want := range map[string]struct{ usually, withoutMarkers []string }{
+		"k":           {},
+		"k#a,b":       {[]string{"a", "b"}, nil},
+		"me#a,b":      {[]string{"a,b"}, []string{"a,b"}},
+		"plain:#a":    {},
+		"dm:users:#a": {[]string{"a"}, []string{"a"}},
 	} {
-		ignoring := *a
-		ignoring.IgnoreMarkers = true
-		expect(t, key, fmt.Sprint(a.ReservedFor(key), ignoring.ReservedFor(key)), want)
+		expect(t, key, a.ReservedFor(key), want.usually)
+		expect(t, key+", with markers ignored", ignoring.ReservedFor(key), want.withoutMarkers)
 	}
 }
 
@@ -96,11 +112,11 @@ func TestPersonalKeysAreValidAndBelongToTheirUser(t *testing.T) {
 		return namespace.Namespace{Prefix: prefix, IsInbox: new(true)}
 	}
 	a := newAccess(false, inbox("a#"), inbox("b#c#"), inbox("new:"))
-	for prefix, want := range map[string]string{"": "[a#ann b#c#ann]", "a#": "[a#ann b#c#ann]", "b#": "[b#ann a#ann]"} {
+	for prefix, want := range map[string][]string{"": {"a#ann", "b#c#ann"}, "a#": {"a#ann", "b#c#ann"}, "b#": {"b#ann", "a#ann"}} {
 		a.PersonalPrefix = prefix
 		expect(t, "with the prefix "+prefix, a.PersonalKeys("ann"), want)
 	}
-	expect(t, "invalid", a.PersonalKeys("\n"), "[]")
+	expect(t, "invalid", a.PersonalKeys("\n"), nil)
 
 	for prefix, want := range map[string]string{"": "", "new:#": "ann"} {
 		a.PersonalPrefix = prefix

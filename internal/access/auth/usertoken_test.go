@@ -1,7 +1,6 @@
 package auth_test
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -13,7 +12,7 @@ func TestOnlyWellFormedTokensNameAUser(t *testing.T) {
 	t.Parallel()
 	expect(t, "well formed", auth.UserOfToken("gpu~x~1~YW5u"), "ann")
 	for _, token := range []string{"x~1~YW5u", "gpu~x~1~YW5u~", "gpu~x~!~YW5u", "gpu~x~1~YW5u!", "gpu~x~1~"} {
-		expect(t, token, auth.IsUserToken(token), "false")
+		expect(t, token, auth.IsUserToken(token), false)
 	}
 }
 
@@ -52,10 +51,11 @@ func TestUsersOfAllTokensAreCheckedAndReported(t *testing.T) {
 	} {
 		wantCheck(t, tokens, "k", token, want)
 	}
-	expect(t, "the accepted users", accepted, "[ann ann]")
+	expect(t, "the accepted users", accepted, []string{"ann", "ann"})
 
-	_, _, chosen := tokens.Register(ctx, "k", "gpu~x~1~YW5u", 0)
-	_, _, forApp := tokens.RegisterForUser(ctx, "k", "app", 0)
-	expect(t, "registering is refused", errors.Is(chosen, auth.ErrRegister) && errors.Is(forApp, auth.ErrRegister), "true")
-	expect(t, "cleaning up without data", tokens.CleanUp(ctx, "k"), "<nil>")
+	_, _, err := tokens.Register(ctx, "k", "gpu~x~1~YW5u", 0)
+	wantError(t, "registering a chosen token with a user", err, auth.ErrRegister)
+	_, _, err = tokens.RegisterForUser(ctx, "k", "app", 0)
+	wantError(t, "registering a token for the user of an app", err, auth.ErrRegister)
+	wantError(t, "cleaning up without data", tokens.CleanUp(ctx, "k"), nil)
 }
