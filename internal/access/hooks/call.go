@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 	"gopush/internal/base/fair"
 	"gopush/internal/base/outbound"
 	"gopush/internal/base/pace"
+	"gopush/internal/message"
 )
 
 const (
@@ -191,13 +191,12 @@ func (c *Client) exchange(ctx context.Context, kind Kind, from *Caller, r *reque
 }
 
 func (c *Client) post(ctx context.Context, kind Kind, s *Settings, forwarded Headers, r *request) ([]byte, error) {
-	var body bytes.Buffer
-	encoder := json.NewEncoder(&body)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(r); err != nil {
+	line, err := message.AppendEncoded(nil, r)
+	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.urlFor(kind, r), &body)
+	body := bytes.NewReader(append(line, '\n'))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.urlFor(kind, r), body)
 	if err != nil {
 		return nil, err
 	}
