@@ -35,6 +35,7 @@ type Message struct {
 	Expires time.Time // when the stored message expires; zero if it is unstored
 	Form    Form
 	Text    bool   // Payload is known to be UTF-8; false means unchecked
+	Compact bool   // Payload is known to be CompactJSON in UTF-8; false means unchecked
 	Payload []byte // shared, never changed
 	Meta    *Meta  // the sender and tags; nil if there are none
 }
@@ -52,6 +53,9 @@ type Push struct {
 	Payload []byte
 	Form    Form
 	Text    bool // Payload is known to be UTF-8; false means unchecked
+	// Compact means that Payload is known to be CompactJSON in UTF-8, so it is delivered without
+	// another scan. The links between nodes and the stores do not carry this field.
+	Compact bool
 	// ByNode means that the node itself has written the message, and no backend or client. Only such
 	// a push may go to the hub's reserved key. The links between nodes do not carry this field.
 	ByNode bool
