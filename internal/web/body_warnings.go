@@ -21,6 +21,18 @@ var (
 	errDeepJSON = fmt.Errorf("the body is nested more than %d levels deep, so subscribers get it as a string", message.MaxDepth)
 )
 
+// inspectPayload sets p.Compact, so that a payload of compact JSON is scanned only here, and returns
+// the warning of warnAboutText. The fields Payload and Text of p must be set.
+func inspectPayload(p *message.Push, contentType []byte) (warning error) {
+	if p.Text {
+		if syntax := message.SyntaxOf(p.Payload); syntax != message.NotJSON {
+			p.Compact = syntax == message.CompactJSON
+			return nil
+		}
+	}
+	return warnAboutText(p.Payload, contentType)
+}
+
 // warnAboutText returns the warning for a push whose body is text that its sender has probably
 // damaged, or nil. A sender that declares a type such as text/plain means the text as it is.
 func warnAboutText(text, contentType []byte) error {
