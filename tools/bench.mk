@@ -1,12 +1,13 @@
 # The benchmarks, and the servers with which they compare a node. The Makefile includes this file.
 
 COUNT ?= 10
-RUNS  ?= 3
+# With 0, each load has as many runs as it needs.
+RUNS  ?= 0
 
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-app bench-tls bench-pages bench-room bench-sdks bench-render peers-deps
+.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-app bench-tls bench-pages bench-room bench-room-release bench-sdks bench-render peers-deps
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
@@ -24,7 +25,7 @@ USERS ?= 10000
 grow: build bin/appload ## Measure the size of each store with USERS users (default 10000; about 2 minutes)
 	bin/appload -in-flight 32 $(ARGS) grow:$(USERS)
 
-bench-peers: build bin/gopush-bench bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers, RUNS times each (default 3; about 16 minutes); ONLY=REGEXP selects loads
+bench-peers: build bin/gopush-bench bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy bin/crowd bin/peers ## Compare a node with other servers (about 18 minutes); ONLY=REGEXP selects loads, and RUNS=N sets their runs
 	bin/peers -runs $(RUNS) -only '$(value ONLY)' run
 
 SUBSCRIBERS ?= 1000000
@@ -44,22 +45,27 @@ bench-app: build bin/gopush-release bin/appload ## Measure the load of an app wi
 	bin/appload -gopush bin/gopush-release,bin/gopush $(ARGS)
 
 # With ARGS, a comparison only prints its results, because the manual states their conditions.
-bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, and write the table (about 4 minutes)
+bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, and write the table (about 3 minutes)
 	bin/appload -stores pebble -in-flight 16 -servers gopush,gopush-plain,centrifuge,mosquitto,nchan $(or $(ARGS),-table tls) compare:3000:5
 
 COMPARE_PAGES = bin/appload -stores pebble -in-flight 16 -servers gopush,mercure,nchan
 
-bench-pages: build bin/mercure bin/appload ## Compare page views, reconnects and broadcasts with Mercure and Nchan, and write the tables (about 3 minutes)
+bench-pages: build bin/mercure bin/appload ## Compare page views, reconnects and broadcasts with Mercure and Nchan, and write the tables (about 4 minutes)
 	$(COMPARE_PAGES) $(or $(ARGS),-table pages) pages:3000:5
 	$(COMPARE_PAGES) $(or $(ARGS),-table pages-h2) pages-h2:3000:5
 
 COMPARE_ROOM = bin/appload -stores pebble -in-flight 16
 
-bench-room: build bin/gopush-release bin/centrifuge bin/appload ## Compare a crowded room with the last release and the Centrifuge library, and write the table; also compare small rooms, private messages and broadcasts with that release (about 4 minutes)
-	$(COMPARE_ROOM) -servers gopush-interval,gopush,gopush=bin/gopush-release,centrifuge,centrifuge-delay,centrifuge-delay-deflate $(or $(ARGS),-table room) room:5000:200
+ROOM_SERVERS = gopush,centrifuge,gopush-interval,centrifuge-delay-deflate
+
+bench-room: build bin/centrifuge bin/appload ## Compare two sizes of a crowded room with the Centrifuge library, and write the tables (about 3 minutes)
+	$(COMPARE_ROOM) -servers $(ROOM_SERVERS) $(or $(ARGS),-table room-equal) room:1000:40
+	$(COMPARE_ROOM) -servers $(ROOM_SERVERS) $(or $(ARGS),-table room) room:5000:200
+
+bench-room-release: build bin/gopush-release bin/appload ## Compare small rooms, private messages and broadcasts with the last release (about 2 minutes)
 	$(COMPARE_ROOM) -servers gopush=bin/gopush,gopush=bin/gopush-release -rows 'without receipts|private' room:33:2000 room:130:2000 compare:2000:5
 
-bench-sdks: build bin/sdks bin/python-bench bin/peers ## Compare the SDKs with go-redis, rueidis, ioredis and redis-py, RUNS times each, and write the table (needs "make deps"; about 5 minutes)
+bench-sdks: build bin/sdks bin/python-bench bin/peers ## Compare the SDKs with go-redis, rueidis, ioredis and redis-py, and write the table (needs "make deps"; about 5 minutes)
 	@sh tools/deps.sh sdk >/dev/null
 	bin/peers -runs $(RUNS) sdks
 

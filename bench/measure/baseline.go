@@ -27,7 +27,7 @@ func (f *baseline) start(ctx context.Context, _ serverOptions) (*process, error)
 	if f.program != "" {
 		return start(ctx, "admin", f.program)
 	}
-	program, err := findProgram(baselineName)
+	program, err := FindProgram(baselineName)
 	if err != nil {
 		return nil, err
 	}

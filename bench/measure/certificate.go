@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
-	"math/big"
 	"net"
 	"net/url"
 	"os"
@@ -20,19 +19,20 @@ func (p Protocol) usesTLS() bool { return p == TLS || p == WSS || p == PresenceT
 // addCertificate writes a new ECDSA P-256 certificate and its private key to dir. It returns addr
 // with the listener options that name these files.
 func addCertificate(addr, dir string) (string, error) {
-	if err := writeCertificate(dir); err != nil {
+	if err := WriteCertificate(dir); err != nil {
 		return "", err
 	}
 	return addr + "?tls_cert=" + url.QueryEscape(filepath.Join(dir, "cert.pem")) + "&tls_key=" + url.QueryEscape(filepath.Join(dir, "key.pem")), nil
 }
 
-// writeCertificate writes a self-signed certificate for 127.0.0.1 to dir, as cert.pem and key.pem.
-func writeCertificate(dir string) error {
+// WriteCertificate writes a self-signed certificate for 127.0.0.1 to dir, as cert.pem and key.pem.
+func WriteCertificate(dir string) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: time.Now().Add(30 * 24 * time.Hour)}
+	template := &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}, NotBefore: time.Now(), NotAfter: time.Now().AddDate(0, 3, 0)}
+	template.Subject.CommonName = "benchmark"
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	if err != nil {
 		return err

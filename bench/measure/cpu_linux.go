@@ -15,25 +15,42 @@ import (
 	"gopush/internal/cli/localpg"
 )
 
-// startCPU starts to measure the CPU time of the process, and of its children if they do the work.
-// The function stop ends the measurement.
-func (t *Target) startCPU() (stop func() (time.Duration, error), err error) {
+// A CPUClock measures the user and system time of a server. Its methods may be called concurrently.
+type CPUClock struct {
+	target   Target
+	counters taskClock // nil if the kernel forbids them
+	start    cpuTimes  // set only without counters
+}
+
+// StartCPU starts to measure the CPU time of the process, and of its children if they do the work.
+// The caller must close the clock.
+func (t *Target) StartCPU() (*CPUClock, error) {
 	pids := []int{t.PID}
 	if t.forks {
 		pids = localpg.Processes(t.PID)
 	}
-	clock, err := startTaskClock(pids)
+	counters, err := startTaskClock(pids)
 	if err == nil {
-		return clock.stop, nil
+		return &CPUClock{counters: counters}, nil
 	}
+
 	// Containers and some distributions forbid the task clock.
 	log.Printf("the CPU time may be too low: %v", err)
 	start, err := t.cpu()
-	return func() (time.Duration, error) {
-		end, err := t.cpu()
-		return end.since(start), err
-	}, err
+	return &CPUClock{target: *t, start: start}, err
 }
+
+// Read returns the CPU time since the start of the clock.
+func (c *CPUClock) Read() (time.Duration, error) {
+	if c.start.running == nil {
+		return c.counters.read()
+	}
+	now, err := c.target.cpu()
+	return now.since(c.start), err
+}
+
+// Close ends the measurement.
+func (c *CPUClock) Close() { c.counters.close() }
 
 // cpuTimes holds the CPU times that the processes of a server have used up to one moment.
 type cpuTimes struct {

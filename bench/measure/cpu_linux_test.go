@@ -38,15 +38,16 @@ func TestCPUTimeIncludesAChildThatHasEnded(t *testing.T) {
 	}
 	t.Cleanup(func() { shell.Wait() })
 
-	stop, err := (&Target{PID: shell.Process.Pid, forks: true}).startCPU()
+	clock, err := (&Target{PID: shell.Process.Pid, forks: true}).StartCPU()
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer clock.Close()
 	in.Write([]byte("\n"))
 	if _, err := bufio.NewReader(out).ReadByte(); err != nil {
 		t.Fatal(err)
 	}
-	if used, err := stop(); used < time.Second/2 || err != nil {
+	if used, err := clock.Read(); used < time.Second/2 || err != nil {
 		t.Errorf("the CPU time is %v with the error %v, want about a second", used, err)
 	}
 }

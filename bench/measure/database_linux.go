@@ -47,7 +47,7 @@ func startDatabase(ctx context.Context) (*database, *process, error) {
 		return nil, nil, errors.Join(fmt.Errorf("start PostgreSQL: %w", err), dir.Remove())
 	}
 	d := &database{url: localpg.URL(p.Public)}
-	err = waitUntilReady(p.exited, func() bool { return d.exec(ctx, "SELECT") == nil })
+	err = WaitUntilReady(p.exited, func() bool { return d.exec(ctx, "SELECT") == nil })
 	if err == nil {
 		err = d.exec(ctx, baselineTable)
 	}
@@ -79,7 +79,7 @@ func launchPostgres(ctx context.Context, dir *localpg.Dir, addr string) (*proces
 	defer log.Close()
 	cmd := dir.Server(addr)
 	cmd.Stdout, cmd.Stderr = log, log
-	exited, stop, err := launch(ctx, cmd)
+	exited, stop, err := Launch(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}

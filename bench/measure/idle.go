@@ -26,12 +26,18 @@ type IdleRun struct {
 	RSS     []int64 `json:"rss_bytes"` // stable memory of the node after each step
 	// additional bytes per connection between the first and the last step
 	PerConnection float64 `json:"bytes_per_connection"`
-	Tally         Tally   `json:"tally"`
+	// PerConnection plus half of the growth of the kernel's memory, which holds both ends of each
+	// connection; meaningless unless the machine is otherwise idle
+	WithKernel float64 `json:"bytes_per_connection_with_kernel"`
+	Tally      Tally   `json:"tally"`
 }
 
 // WriteTable writes the report as a human-readable table.
 func (r *IdleReport) WriteTable(w io.Writer) error {
-	columns := []column[IdleRun]{{"bytes/connection", "%.0f", func(run IdleRun) float64 { return run.PerConnection }}}
+	columns := []column[IdleRun]{
+		{"bytes/connection", "%.0f", func(run IdleRun) float64 { return run.PerConnection }},
+		{"with the kernel's", "%.0f", func(run IdleRun) float64 { return run.WithKernel }},
+	}
 	for i, n := range r.Steps {
 		columns = append(columns, column[IdleRun]{fmt.Sprintf("MiB at %d", n), "%.2f", func(run IdleRun) float64 {
 			return float64(run.RSS[i]) / (1 << 20)

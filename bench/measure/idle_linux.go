@@ -40,6 +40,7 @@ func (cfg *IdleConfig) run(ctx context.Context, s subject, runName string) (run 
 	}
 	defer t.finish(ctx, &err)
 	run.Subject = s.name()
+	var kernel []int64
 	for _, n := range cfg.Steps {
 		cfg.progress(fmt.Sprintf("%s: %d connections", runName, n))
 		if err := t.coordinator.grow(ctx, n, 0); err != nil {
@@ -50,8 +51,15 @@ func (cfg *IdleConfig) run(ctx context.Context, s subject, runName string) (run 
 			return run, err
 		}
 		run.RSS = append(run.RSS, rss)
+
+		slabKiB, err := procField("/proc/meminfo", "Slab:")
+		if err != nil {
+			return run, err
+		}
+		kernel = append(kernel, slabKiB<<10)
 	}
 	run.PerConnection = slope(cfg.Steps, run.RSS)
+	run.WithKernel = run.PerConnection + slope(cfg.Steps, kernel)/2
 	all, err := t.pushToEachConnection(ctx)
 	run.Tally = all.tally
 	return run, err

@@ -53,6 +53,8 @@ type LoadRun struct {
 	Subject string `json:"subject"`
 	// server CPU time per delivery in microseconds, including the handling of the push
 	CPUPerDelivery float64 `json:"cpu_us_per_delivery"`
+	// CPUPerDelivery plus the CPU time of Redis or PostgreSQL, if Config.Store names one
+	CPUWithStore float64 `json:"cpu_us_per_delivery_with_store"`
 	// CPUPerDelivery divided by that of the preceding baseline run
 	BaselineRatio     float64 `json:"cpu_by_floor,omitempty"`
 	MessagesPerSecond float64 `json:"messages_per_second"`
@@ -185,6 +187,9 @@ func (r *LoadReport) columns() []column[LoadRun] {
 	}
 	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.BaselineRatio > 0 }) {
 		columns = slices.Insert(columns, 1, column[LoadRun]{"× floor", "%.2f", func(run LoadRun) float64 { return run.BaselineRatio }})
+	}
+	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.CPUWithStore > run.CPUPerDelivery }) {
+		columns = append(columns, column[LoadRun]{"µs with the store", "%.2f", func(run LoadRun) float64 { return run.CPUWithStore }})
 	}
 	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.NodeRSS > 0 }) {
 		columns = append(columns, clusterColumns()...)

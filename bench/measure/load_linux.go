@@ -89,6 +89,10 @@ func (l *loadRun) measure(ctx context.Context) (run LoadRun, err error) {
 		return run, err
 	}
 	before, _ := l.coordinator.status()
+	storeMeter, err := l.store.newMeter()
+	if err != nil {
+		return run, err
+	}
 	m, err := newMeter(l.server)
 	if err != nil {
 		return run, err
@@ -101,12 +105,17 @@ func (l *loadRun) measure(ctx context.Context) (run LoadRun, err error) {
 	if err != nil {
 		return run, err
 	}
+	storeCost, err := storeMeter.read()
+	if err != nil {
+		return run, err
+	}
 	all, err := l.coordinator.finish(ctx, nil)
 	if err != nil {
 		return run, err
 	}
 	after, _ := l.coordinator.status()
 	run = l.result(costs, all, after.Arrived-before.Arrived)
+	run.CPUWithStore = divide(run.Cost.CPU+storeCost.CPU, float64(run.Deliveries))
 	run.Tally, err = l.finish(ctx, stalled)
 	return run, err
 }

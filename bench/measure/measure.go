@@ -12,6 +12,9 @@
 // reordered messages are part of each result and cause an error. The server's resource use is read
 // from the kernel and from the server's /stat, never estimated from the load. The package knows a
 // server only by its addresses and process ID. Measuring requires Linux.
+//
+// Programs with their own clients, such as those in the folder tools, share the rest: StartRival,
+// Launch and CPUClock.
 package measure
 
 import (
@@ -33,6 +36,7 @@ type Target struct {
 	Public string // HOST:PORT where clients subscribe
 	Admin  string // HOST:PORT where backends push
 	Ops    string // HOST:PORT that serves /stat; "" for other servers than gopush
+	Secure string // HOST:PORT where clients subscribe with TLS; set only by StartRival
 	PID    int    // process ID
 	Name   string // node name in a cluster
 

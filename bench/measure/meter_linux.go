@@ -72,7 +72,7 @@ type meter struct {
 // gauge holds the counters of one process at the start of a measurement.
 type gauge struct {
 	target        Target
-	stopCPU       func() (time.Duration, error)
+	cpu           *CPUClock
 	switches      int64
 	mallocs       float64 // allocations at the start
 	requestAllocs float64 // allocations that the node makes to answer one request for /stat
@@ -129,12 +129,13 @@ func newGauge(t Target) (*gauge, error) {
 	if m.switches, err = t.switches(); err != nil {
 		return nil, err
 	}
-	m.stopCPU, err = t.startCPU()
+	m.cpu, err = t.StartCPU()
 	return m, err
 }
 
 func (m *gauge) read() (c Cost, err error) {
-	cpu, err := m.stopCPU()
+	defer m.cpu.Close()
+	cpu, err := m.cpu.Read()
 	if err != nil {
 		return c, err
 	}

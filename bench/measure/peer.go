@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +24,9 @@ type peer struct {
 	label      string
 	program    string   // searched next to gopush, in PATH, and in /usr/sbin
 	args       []string // arguments that precede the name of the configuration file
-	config     string   // configuration; PORT and DIR stand for a free port and a new directory
+	config     string   // configuration, with the placeholders that startIn replaces
 	disk       string   // additional configuration for a store on disk; "" if unsupported
+	tls        string   // replaces WITH_TLS in the configuration if the server has a certificate
 	worker     bool     // the server's only child process does the work and is measured
 	subscriber func(t *Target) subscriberCodec
 	publisher  func(t *Target) publisherCodec
@@ -33,8 +35,8 @@ type peer struct {
 	countStored storedCounter              // set if the server stores messages, but its subscribers cannot resume
 }
 
-// peerConnections is the connection limit for peers that need one.
-const peerConnections = "50000"
+// peerConnections is the default of Setup.Connections.
+const peerConnections = 50_000
 
 func (p *peer) name() string { return p.label }
 
@@ -51,12 +53,18 @@ func (p *peer) start(ctx context.Context, opts serverOptions) (*process, error) 
 		}
 		config += p.disk
 	}
-	program, err := findProgram(p.program)
+	tls := ""
+	if opts.Certificates != "" {
+		tls = p.tls
+	}
+	config = strings.Replace(config, "WITH_TLS", tls, 1)
+
+	program, err := FindProgram(p.program)
 	if err != nil {
 		return nil, err
 	}
 	return startInTempDir("gopush-bench-"+p.program+"-", func(dir string) (*process, error) {
-		started, err := p.startIn(ctx, dir, program, config)
+		started, err := p.startIn(ctx, dir, program, config, opts.Setup)
 		if err != nil {
 			return nil, fmt.Errorf("start %s: %w", p.program, err)
 		}
@@ -65,19 +73,28 @@ func (p *peer) start(ctx context.Context, opts serverOptions) (*process, error) 
 }
 
 // startIn starts p with all its files in dir, and returns when it accepts connections. template is
-// the configuration before PORT and DIR are replaced.
-func (p *peer) startIn(ctx context.Context, dir, program, template string) (*process, error) {
-	addrs, release, err := freeport.Reserve(1)
+// the configuration before its placeholders are replaced.
+func (p *peer) startIn(ctx context.Context, dir, program, template string, setup Setup) (*process, error) {
+	addrs, release, err := freeport.Reserve(2)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	addr := addrs[0]
 	_, port, _ := net.SplitHostPort(addr)
+	_, securePort, _ := net.SplitHostPort(addrs[1])
+	http2 := ""
+	if setup.HTTP2 {
+		http2 = "http2"
+	}
+	placeholders := strings.NewReplacer(
+		"PORT", port, "SECURE", securePort, "DIR", dir, "CERTIFICATES", setup.Certificates, "HTTP2", http2,
+		"CONNECTIONS", strconv.Itoa(cmp.Or(setup.Connections, peerConnections)),
+		"WORKERS", strconv.Itoa(max(1, setup.Workers)), "EXTRA", strings.Join(setup.Extra, "\n"),
+	)
 
 	file, log := filepath.Join(dir, "config"), filepath.Join(dir, "log")
-	text := strings.NewReplacer("PORT", port, "DIR", dir).Replace(template)
-	if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+	if err := os.WriteFile(file, []byte(placeholders.Replace(template)), 0o644); err != nil {
 		return nil, err
 	}
 	logFile, err := os.Create(log)
@@ -87,12 +104,16 @@ func (p *peer) startIn(ctx context.Context, dir, program, template string) (*pro
 	defer logFile.Close()
 	cmd := exec.Command("sh", append([]string{"-c", raiseFileLimitScript, program}, append(p.args, file)...)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, logFile, logFile
-	exited, stop, err := launch(ctx, cmd)
+	exited, stop, err := Launch(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
 	target := Target{Public: addr, Admin: addr, PID: cmd.Process.Pid}
-	if err := waitUntilReady(exited, func() bool { return p.ready(&target) }); err != nil {
+	if setup.Certificates != "" {
+		target.Secure = addrs[1]
+	}
+	measuresChild := p.worker && setup.Workers <= 1
+	if err := WaitUntilReady(exited, func() bool { return target.isReady(measuresChild) }); err != nil {
 		stop()
 		text, _ := os.ReadFile(log)
 		return nil, fmt.Errorf("%w; it said: %s", err, text)
@@ -110,22 +131,22 @@ func (p *peer) startIn(ctx context.Context, dir, program, template string) (*pro
 // descriptors.
 const raiseFileLimitScript = `ulimit -n "$(ulimit -H -n)" && exec "$0" "$@"`
 
-// ready reports whether t accepts connections. If p.worker is set, it also sets t.PID to the ID of
-// the server's child process.
-func (p *peer) ready(t *Target) bool {
+// isReady reports whether t accepts connections. If measuresChild is set, it also sets t.PID to the
+// ID of the server's child process.
+func (t *Target) isReady(measuresChild bool) bool {
 	c, err := net.Dial("tcp", t.Public)
 	if err != nil {
 		return false
 	}
 	c.Close()
-	if p.worker {
+	if measuresChild {
 		t.PID, err = onlyChild(t.PID)
 	}
 	return err == nil
 }
 
-// findProgram looks for a program next to the running binary, in PATH, and in /usr/sbin.
-func findProgram(name string) (string, error) {
+// FindProgram looks for a program next to the running binary, in PATH, and in /usr/sbin.
+func FindProgram(name string) (string, error) {
 	own, err := os.Executable()
 	if err != nil {
 		return "", err
@@ -138,8 +159,8 @@ func findProgram(name string) (string, error) {
 	return "", fmt.Errorf("%s is not installed: \"make peers-deps\" installs all that can be measured", name)
 }
 
-// waitUntilReady waits until a process is ready.
-func waitUntilReady(exited <-chan struct{}, ready func() bool) error {
+// WaitUntilReady waits until a process is ready. It fails if the process exits, or after a minute.
+func WaitUntilReady(exited <-chan struct{}, ready func() bool) error {
 	timeout := time.After(startTimeout)
 	for !ready() {
 		select {

@@ -24,11 +24,11 @@ func (s centrifugeServer) start(ctx context.Context, opts serverOptions) (*proce
 	if opts.store == InPostgres {
 		return nil, errors.New("it cannot store messages in PostgreSQL")
 	}
-	program, err := findProgram("centrifuge")
+	program, err := FindProgram("centrifuge")
 	if err != nil {
 		return nil, err
 	}
-	args := []string{"serve"}
+	args := append([]string{"serve"}, opts.Extra...)
 	if s.protocol.HasUsers() {
 		args = append(args, "-secret", jwtSecret)
 	}
@@ -39,21 +39,28 @@ func (s centrifugeServer) start(ctx context.Context, opts serverOptions) (*proce
 		}
 	}
 	return startInTempDir("gopush-bench-centrifuge-", func(dir string) (*process, error) {
-		return s.startIn(ctx, dir, program, args)
+		if !s.protocol.usesTLS() {
+			return startCentrifuge(ctx, program, args, opts.Certificates)
+		}
+		if err := WriteCertificate(dir); err != nil {
+			return nil, err
+		}
+		return startCentrifuge(ctx, program, args, dir)
 	})
 }
 
-// startIn runs the program with args. If subscribers use TLS, it writes a certificate to dir.
-func (s centrifugeServer) startIn(ctx context.Context, dir, program string, args []string) (*process, error) {
-	if s.protocol.usesTLS() {
-		if err := writeCertificate(dir); err != nil {
-			return nil, err
-		}
-		args = append(args, "-tls-cert", filepath.Join(dir, "cert.pem"), "-tls-key", filepath.Join(dir, "key.pem"))
+// startCentrifuge runs the program with args. If the folder with certificates is set, subscribers
+// can connect only with TLS.
+func startCentrifuge(ctx context.Context, program string, args []string, certificates string) (*process, error) {
+	if certificates != "" {
+		args = append(args, "-tls-cert", filepath.Join(certificates, "cert.pem"), "-tls-key", filepath.Join(certificates, "key.pem"))
 	}
 	p, err := start(ctx, "public", program, args...)
 	if err != nil {
 		return nil, err
+	}
+	if certificates != "" {
+		p.Secure = p.Public
 	}
 	p.Admin = cmp.Or(p.Admin, p.Public) // Only a server with TLS has a separate address for pushes.
 	return p, nil

@@ -17,9 +17,17 @@ func mosquitto() *peer {
 		config: `
 listener PORT 127.0.0.1
 allow_anonymous true
-persistence false
 max_queued_messages 100000
 log_type error
+EXTRA
+WITH_TLS
+`,
+		// Without "user", a Mosquitto that root has started could not read the certificate.
+		tls: `
+user root
+listener SECURE 127.0.0.1
+certfile CERTIFICATES/cert.pem
+keyfile CERTIFICATES/key.pem
 `,
 		subscriber: func(*Target) subscriberCodec { return &mqttSubscriber{name: clientName()} },
 		publisher:  func(*Target) publisherCodec { return mqttPublisher{} },

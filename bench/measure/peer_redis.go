@@ -35,8 +35,9 @@ protected-mode no
 port PORT
 dir DIR
 save ""
-maxclients ` + peerConnections + `
+maxclients CONNECTIONS
 loglevel warning
+EXTRA
 `,
 		disk: `
 appendonly yes

@@ -50,7 +50,7 @@ func start(ctx context.Context, last, binary string, args ...string) (*process, 
 	cmd := exec.Command(binary, args...)
 	scanner := &addressScanner{last: last, complete: make(chan struct{})}
 	cmd.Stdout, cmd.Stderr = scanner, os.Stderr
-	exited, stop, err := launch(ctx, cmd)
+	exited, stop, err := Launch(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +68,9 @@ func start(ctx context.Context, last, binary string, args ...string) (*process, 
 	return &process{Target: target, stop: stop, exited: exited}, nil
 }
 
-// launch starts cmd. The channel exited is closed when the process has exited. The function "stop"
+// Launch starts cmd. The channel exited is closed when the process has exited. The function "stop"
 // sends SIGTERM and waits for the exit. SIGTERM is also sent when ctx ends.
-func launch(ctx context.Context, cmd *exec.Cmd) (exited <-chan struct{}, stop func(), err error) {
+func Launch(ctx context.Context, cmd *exec.Cmd) (exited <-chan struct{}, stop func(), err error) {
 	if err := cmd.Start(); err != nil {
 		return nil, nil, err
 	}

@@ -65,6 +65,14 @@ func (s *sharedStore) close() {
 	s.stop()
 }
 
+// newMeter starts to measure the store. If s is nil, the meter measures nothing.
+func (s *sharedStore) newMeter() (*meter, error) {
+	if s == nil {
+		return &meter{}, nil
+	}
+	return newMeter(s.process)
+}
+
 // pauseDelay switches the delay off or on again. s may be nil.
 func (s *sharedStore) pauseDelay(paused bool) {
 	if s != nil && s.proxy != nil {

@@ -69,7 +69,7 @@ func connectOneSubscriber(t *testing.T, protocol Protocol) (*subscriberLoop, net
 	t.Cleanup(func() { server.Close() })
 	if protocol.usesTLS() {
 		dir := t.TempDir()
-		check(writeCertificate(dir))
+		check(WriteCertificate(dir))
 		pair, err := tls.LoadX509KeyPair(filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"))
 		check(err)
 		server = tls.Server(server, &tls.Config{Certificates: []tls.Certificate{pair}})

@@ -34,7 +34,7 @@ func startTaskClock(pids []int) (clock taskClock, err error) {
 			continue
 		}
 		if err != nil {
-			clock.stop()
+			clock.close()
 			return nil, fmt.Errorf("perf_event_open: %w", err)
 		}
 		clock = append(clock, os.NewFile(uintptr(fd), "task clock"))
@@ -54,15 +54,18 @@ func threadsOf(pids []int) (ids []int) {
 	return ids
 }
 
-// stop closes the counters, and returns their sum.
-func (c taskClock) stop() (sum time.Duration, err error) {
+// read returns the sum of the counters. A counter outlives its thread.
+func (c taskClock) read() (sum time.Duration, err error) {
 	for _, counter := range c {
 		var used time.Duration
 		err = errors.Join(err, binary.Read(counter, binary.NativeEndian, &used))
 		sum += used
 	}
+	return sum, err
+}
+
+func (c taskClock) close() {
 	for _, counter := range c {
 		counter.Close()
 	}
-	return sum, err
 }

@@ -114,14 +114,14 @@ func (r *rig) fill(n, size int, key func(i int) string) {
 
 // awaitRestOf waits for up to 10 seconds until a process is nearly idle.
 func (r *rig) awaitRestOf(pid int) {
-	r.poll(10*time.Second, func() bool { return isResting(pid) })
+	r.poll(10*time.Second, func() bool { return r.isResting(pid) })
 }
 
 // isResting watches a process for a moment, and reports whether it is nearly idle.
-func isResting(pid int) bool {
-	before := cpuTime(pid)
+func (r *rig) isResting(pid int) bool {
+	before := r.cpuTime(pid)
 	time.Sleep(200 * time.Millisecond)
-	return cpuTime(pid)-before < 10*time.Millisecond
+	return r.cpuTime(pid)-before < 10*time.Millisecond
 }
 
 func (r *rig) signToken(user string) string {

@@ -13,7 +13,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"syscall"
 )
 
 // The tabs of each server run in their own process, because one process may not have enough file
@@ -57,7 +56,7 @@ func (r *rig) startBrowsers(name string, target site) func(order) {
 	if !r.check(errors.Join(selfErr, inErr, outErr)) {
 		return func(order) {}
 	}
-	r.start(cmd, syscall.SIGKILL)
+	r.start(cmd)
 	context.AfterFunc(r.ctx, func() { out.Close() })
 
 	orders := json.NewEncoder(in)

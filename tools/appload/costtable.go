@@ -52,6 +52,21 @@ func (c costs) median(store string, m measurement) cost {
 	return cost{generated.Median(onNodes), generated.Median(onStore)}
 }
 
+// savedRows returns the costs by their store, load and row.
+func (c costs) savedRows() map[string]savedRow {
+	rows := map[string]savedRow{}
+	for id, rounds := range c {
+		median := c.median(id.store, id.measurement)
+		row := savedRow{"CPU time (ms)", map[string]float64{"nodes": median.nodes, "store": median.store}, map[string][]float64{}}
+		for _, round := range rounds {
+			row.Rounds["nodes"] = append(row.Rounds["nodes"], round.nodes)
+			row.Rounds["store"] = append(row.Rounds["store"], round.store)
+		}
+		rows[id.store+", "+id.load+", "+id.row] = row
+	}
+	return rows
+}
+
 // sqlTableName names the generated part of the manual that has the sqlTable.
 const sqlTableName = "sql"
 
@@ -131,11 +146,11 @@ func (t costTable) loads() ([]load, error) {
 	return loads, err
 }
 
-// measure measures a binary, and returns the table followed by its conditions.
-func (t costTable) measure(ctx context.Context, binary string, opts options) (string, error) {
+// publish measures a binary, and writes the table.
+func (t costTable) publish(ctx context.Context, binary string, opts options) error {
 	loads, err := t.loads()
 	if err != nil {
-		return "", err
+		return err
 	}
 
 	results, version := costs{}, ""
@@ -143,14 +158,14 @@ func (t costTable) measure(ctx context.Context, binary string, opts options) (st
 	for range tableRounds {
 		for _, store := range t.stores {
 			if version, err = runLoads(ctx, binary, store, opts, loads); err != nil {
-				return "", fmt.Errorf("%s with %s: %w", binary, store, err)
+				return fmt.Errorf("%s with %s: %w", binary, store, err)
 			}
 			for _, m := range t.rows {
 				if len(results[costID{store, m}]) == 0 {
-					return "", fmt.Errorf("the load %s has no row %q", m.load, m.row)
+					return fmt.Errorf("the load %s has no row %q", m.load, m.row)
 				}
 			}
 		}
 	}
-	return generated.Table(t.format(results)) + describeConditions(version), nil
+	return publishTable(opts.table, version, generated.Table(t.format(results)), results.savedRows())
 }

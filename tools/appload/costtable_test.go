@@ -31,7 +31,7 @@ func TestCostTableShowsMedians(t *testing.T) {
 func TestTablesHaveAPlaceInTheManual(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../" + generated.Page)
-	for _, name := range []string{sqlTableName, "tls", "pages", "pages-h2"} {
+	for _, name := range []string{sqlTableName, "tls", "pages", "pages-h2", "room", "room-equal"} {
 		if !strings.Contains(string(page), generated.Begin(name)) {
 			t.Errorf("%s has no place for the table %s: %v", generated.Page, name, err)
 		}

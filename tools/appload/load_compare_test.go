@@ -118,3 +118,16 @@ func TestIdleCostIsSubtracted(t *testing.T) {
 		}
 	})
 }
+
+func TestSavedRowsHaveTheFiguresOfTheTable(t *testing.T) {
+	t.Parallel()
+	node, peer := &subject{name: "gopush"}, &subject{name: "nchan"}
+	rounds := map[*subject][]float64{node: {70, 90, 80}}
+	rows := savedRows([]*subject{node, peer}, []result{{name: "memory", showsHighest: true, values: rounds}, {name: "reconnect", values: rounds}})
+
+	for name, want := range map[string]float64{"memory": 90, "reconnect": 80} {
+		if got := rows[name].Figures; len(got) != 1 || got["gopush"] != want {
+			t.Errorf("%s has the figures %v, want only %v for gopush", name, got, want)
+		}
+	}
+}

@@ -94,7 +94,10 @@ func (r *rig) pushToEach(keys []string) (ids []string) {
 func (r *rig) stopNodes() {
 	for _, n := range r.cluster {
 		if r.err() == nil && r.check(n.cmd.Process.Signal(syscall.SIGTERM)) {
-			r.check(n.cmd.Wait())
+			<-n.exited
+			if !n.cmd.ProcessState.Success() {
+				r.fail(fmt.Errorf("the node %s has ended with %v", n.name, n.cmd.ProcessState))
+			}
 		}
 	}
 }

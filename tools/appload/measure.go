@@ -23,9 +23,9 @@ type sample struct {
 }
 
 func (r *rig) sample() sample {
-	s := sample{at: time.Now(), store: cpuTime(r.store.pid), calls: r.calls.Load(), failures: r.failures.Load()}
+	s := sample{at: time.Now(), store: r.cpuTime(r.store.pid), calls: r.calls.Load(), failures: r.failures.Load()}
 	for _, n := range r.cluster {
-		s.nodes += cpuTime(n.pid)
+		s.nodes += r.cpuTime(n.pid)
 	}
 	var err error
 	s.trips, s.bytes, err = r.store.tap.read()

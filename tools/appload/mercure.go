@@ -5,11 +5,13 @@ package main
 import (
 	"crypto/rand"
 	"fmt"
+	"net"
 	"net/url"
 	"os"
 	"strings"
-	"syscall"
 	"time"
+
+	"gopush/bench/measure"
 )
 
 const (
@@ -61,10 +63,14 @@ func (c *pageComparison) startMercure(s *pageServer) {
 	}
 	s.url = c.urlOf(address)
 	c.writeFile("Caddyfile", fmt.Appendf(nil, mercureSettings, s.url, certificate, c.jwtSecret, c.prefix+"mercure.db"))
-	cmd := c.command(c.siblingProgram("mercure"), "run", "--config", "Caddyfile")
+	program, err := measure.FindProgram("mercure")
+	c.check(err)
+	cmd := c.command(program, "run", "--config", "Caddyfile")
 	cmd.Env = append(os.Environ(), "XDG_DATA_HOME="+c.dir, "XDG_CONFIG_HOME="+c.dir)
-	s.pid = c.start(cmd, syscall.SIGKILL)
-	c.dialWhenReady(s.subject, address)
+	s.pid, _ = c.startServer("Mercure", cmd, func() bool {
+		conn, err := net.Dial("tcp", address)
+		return err == nil && conn.Close() == nil
+	})
 
 	token := c.signMercureToken("backend", "publish", "*")
 	s.push = func(key, text string) (err error) {

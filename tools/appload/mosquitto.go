@@ -6,27 +6,14 @@ import (
 	"bufio"
 	"crypto/tls"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"net"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
-)
 
-// The setting "user" keeps a Mosquitto that root has started from losing access to the certificate.
-// With "persistence", Mosquitto saves its memory to a file every 30 minutes, and when it stops.
-const mosquittoSettings = `user root
-log_dest none
-allow_anonymous true
-set_tcp_nodelay true
-persistence true
-listener %s 127.0.0.1
-certfile cert.pem
-keyfile key.pem
-listener %s 127.0.0.1
-`
+	"gopush/bench/measure"
+)
 
 // These are the first bytes of packets; see MQTT 3.1.1, section 2.2.
 const (
@@ -40,23 +27,24 @@ const (
 
 // startMosquitto starts the MQTT broker. The clients have persistent sessions, and messages to
 // inboxes have QoS 1, so that both the broker and the subscribers acknowledge them.
-func (r *rig) startMosquitto(s *subject, public string) {
-	admin, file := r.freeAddress(), s.name+".conf"
-	port := func(address string) string { return strings.TrimPrefix(address, "127.0.0.1:") }
-	r.writeFile(file, fmt.Appendf(nil, mosquittoSettings, port(public), port(admin)))
-	s.pid = r.start(r.command("mosquitto", "-c", file), syscall.SIGKILL)
-	conn := r.dialWhenReady(s, admin)
-	if conn == nil {
+//
+// With "persistence", Mosquitto saves its memory to a file every 30 minutes, and when it stops.
+func (r *rig) startMosquitto(s *subject) {
+	server := r.startRival("mosquitto", measure.Setup{Certificates: r.dir, Extra: []string{"set_tcp_nodelay true", "persistence true"}})
+	s.pid = server.PID
+	conn, err := net.Dial("tcp", server.Admin)
+	if !r.check(err) {
 		return
 	}
+	r.cleanups = append(r.cleanups, func() { conn.Close() })
 
-	_, err := conn.Write(mqttLogin("publisher", false))
+	_, err = conn.Write(mqttLogin("publisher", false))
 	r.check(err)
 	acks := make(chan struct{}, r.inFlight)
 	go readMQTTAcks(conn, acks)
 
 	var lastID atomic.Uint32
-	s.connect = func(s *subscriber) error { return s.connectMQTT(public) }
+	s.connect = func(s *subscriber) error { return s.connectMQTT(server.Secure) }
 	s.publish = func(key string) error {
 		if strings.HasPrefix(key, livePrefix) {
 			_, err := conn.Write(mqttPacket(mqttPublish, mqttTopic(key)+payload))

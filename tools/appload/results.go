@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -14,13 +15,15 @@ import (
 
 // A result has one figure of a comparison, with a value for each server and round.
 type result struct {
-	label        string
+	name, label  string // the name is for bench/results, and the label for tables
 	values       map[*subject][]float64
 	showsHighest bool // a table shows the highest value instead of the median
 	isComplete   bool // the method add ignores further values
 }
 
-func newResult(label string) result { return result{label: label, values: map[*subject][]float64{}} }
+func newResult(name, label string) result {
+	return result{name: name, label: label, values: map[*subject][]float64{}}
+}
 
 func (r result) add(s *subject, value float64) {
 	if !r.isComplete {
@@ -39,16 +42,18 @@ func (r result) ratio(s, base *subject) float64 {
 
 // cell returns the figure of a server for a table.
 func (r result) cell(s *subject) string {
-	values := r.values[s]
-	if len(values) == 0 {
+	if len(r.values[s]) == 0 {
 		return "not measured"
 	}
+	return round(r.figure(s))
+}
 
-	figure := generated.Median(values)
+// figure sums up the values of a server, which must have some.
+func (r result) figure(s *subject) float64 {
 	if r.showsHighest {
-		figure = slices.Max(values)
+		return slices.Max(r.values[s])
 	}
-	return round(figure)
+	return generated.Median(r.values[s])
 }
 
 // round formats a figure with a decimal only if it is small.
@@ -66,10 +71,43 @@ func medianAndRange(values []float64) string {
 	return fmt.Sprintf("%.1f (%.1f to %.1f)", generated.Median(values), slices.Min(values), slices.Max(values))
 }
 
-// writeTable writes the medians into the manual. The current directory must be the root of the
-// repository.
+// writeTable writes the medians into the manual, and all figures into bench/results.
 func (c *comparison) writeTable() error {
-	return generated.Update(generated.Page, map[string]string{c.table: c.formatTable() + describeConditions(c.version)})
+	return publishTable(c.table, c.version, c.formatTable(), savedRows(c.subjects, append([]result{c.resident}, c.results...)))
+}
+
+// A savedRow is a row of a table in bench/results. Its maps have the names of the flag -servers.
+type savedRow struct {
+	Label   string               `json:"label,omitempty"`
+	Figures map[string]float64   `json:"figures"` // as in the table, but not rounded
+	Rounds  map[string][]float64 `json:"rounds"`
+}
+
+// savedRows returns the results by their names.
+func savedRows(subjects []*subject, results []result) map[string]savedRow {
+	rows := map[string]savedRow{}
+	for _, r := range results {
+		row := savedRow{r.label, map[string]float64{}, map[string][]float64{}}
+		for _, s := range subjects {
+			if len(r.values[s]) > 0 {
+				row.Figures[s.name], row.Rounds[s.name] = r.figure(s), r.values[s]
+			}
+		}
+		rows[r.name] = row
+	}
+	return rows
+}
+
+// publishTable writes a table into the manual, and its rows into bench/results. The current
+// directory must be the root of the repository.
+func publishTable(name, version, table string, rows map[string]savedRow) error {
+	conditions := describeConditions(version)
+	if err := generated.Update(generated.Page, map[string]string{name: table + conditions}); err != nil {
+		return err
+	}
+	return generated.Save(generated.Results, name, map[string]any{
+		"command": strings.Join(os.Args, " "), "conditions": strings.TrimSpace(conditions), "rows": rows,
+	})
 }
 
 // describeConditions returns the paragraph that follows a table of results.
@@ -90,16 +128,22 @@ func (c *comparison) formatTable() string {
 		}
 		rows = append(rows, cells)
 	}
-	yesOrNo := map[bool]string{true: "yes", false: "no"}
 
 	row("Work or cost", func(s *subject) string { return s.title })
 	row("Keeps a message for offline clients", func(s *subject) string { return s.storage })
-	row("Records that a client has received it", func(s *subject) string { return yesOrNo[s.hasReceipts] })
-	row("Is asked for missed messages at a reconnect", func(s *subject) string { return yesOrNo[s.resumes] })
-	row("Verifies a JWT", func(s *subject) string { return yesOrNo[s.checksJWT] })
+	row("Records that a client has received it", func(s *subject) string { return yesOrNo(s.hasReceipts) })
+	row("Is asked for missed messages at a reconnect", func(s *subject) string { return yesOrNo(s.resumes) })
+	row("Verifies a JWT", func(s *subject) string { return yesOrNo(s.checksJWT) })
 	row("Protocol of the publisher", func(s *subject) string { return s.publisher })
 	for _, r := range append([]result{c.resident}, c.results...) {
 		row(r.label, func(s *subject) string { return r.cell(s) })
 	}
 	return generated.Table(rows)
+}
+
+func yesOrNo(isTrue bool) string {
+	if isTrue {
+		return "yes"
+	}
+	return "no"
 }

@@ -30,7 +30,7 @@ func (r *rig) startTap(target string) (address string) {
 	if !r.check(inErr) || !r.check(outErr) {
 		return ""
 	}
-	r.start(cmd, syscall.SIGKILL)
+	r.start(cmd)
 	r.store.tap = &tap{in, bufio.NewReader(out)}
 	_, err := fmt.Fscanln(r.store.tap.out, &address)
 	r.check(err)

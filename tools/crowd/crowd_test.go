@@ -11,6 +11,8 @@ import (
 	"testing"
 )
 
+const nchanModule = "/usr/lib/nginx/modules/ngx_nchan_module.so"
+
 func TestMain(m *testing.M) {
 	if isProbe() {
 		main()
@@ -39,7 +41,7 @@ func TestEachLoadRunsOnEachServer(t *testing.T) {
 		for _, load := range []string{"broadcast", "connect", "tls"} {
 			t.Run(subject+" "+load, func(t *testing.T) {
 				t.Parallel()
-				r, err := measure(options{subject: subject, binary: need(t, file), load: load, threads: 1, clients: 10, users: 4})
+				r, err := measureRuns(t.Context(), options{subject: subject, binary: need(t, file), load: load, threads: 1, clients: 10, users: 4, runs: 2})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -53,19 +55,19 @@ func TestEachLoadRunsOnEachServer(t *testing.T) {
 
 func TestFaultOfOneClientFailsTheRun(t *testing.T) {
 	t.Parallel()
-	s, err := startServer(options{subject: "gopush", binary: need(t, gopushBinary()), threads: 1})
+	server, stop, err := startServer(t.Context(), t.TempDir(), options{subject: "gopush", binary: need(t, gopushBinary()), threads: 1})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.close()
-	p, err := startProbe(probePlan{s.target, 2})
+	defer stop()
+	p, err := startProbe(probePlan{server, 2})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer p.close()
-	c := prepareCrowd(s.target, 3, false)
+	c := prepareCrowd(server, 3, false)
 	defer c.close()
-	other, err := dialPublisher(s.target)
+	other, err := dialPublisher(server)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,13 +3,18 @@
 package generated
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 )
 
 // Page is the page with the results, relative to the root of the repository.
 const Page = "docs/internals/benchmarks.md"
+
+// Results is the folder with the figures of each table, relative to the root of the repository.
+const Results = "bench/results"
 
 // End is the mark that ends a generated part.
 const End = "<!-- end -->"
@@ -35,4 +40,16 @@ func Update(file string, parts map[string]string) error {
 		page = before + Begin(name) + "\n" + strings.Trim(part, "\n") + "\n\n" + End + after
 	}
 	return os.WriteFile(file, []byte(page), 0o644)
+}
+
+// Save writes v as JSON to the file NAME.json in dir.
+func Save(dir, name string, v any) error {
+	text, err := json.MarshalIndent(v, "", " ")
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, name+".json"), append(text, '\n'), 0o644)
 }

@@ -32,11 +32,13 @@ import (
 	"path/filepath"
 	"regexp"
 	"syscall"
+
+	"gopush/tools/generated"
 )
 
 const usage = `usage: peers [flags] run|sdks|render|release FILE
 
-  run      measure each load, save it in bench/results, and render (about 16 minutes)
+  run      measure each load, save it in bench/results, and render (about 18 minutes)
   sdks     like run, for the SDKs and the Redis libraries of their languages (about 5 minutes)
   render   write the tables of docs/internals/benchmarks.md from bench/results
   release  compare the main loads of bin/gopush and of the gopush binary FILE, and fail if one has become slower
@@ -59,7 +61,7 @@ func run(ctx context.Context, args []string) error {
 		flags.PrintDefaults()
 	}
 	root := flags.String("root", ".", "the repository")
-	rounds := flags.Int("runs", 3, "how often each server is measured under each workload")
+	rounds := flags.Int("runs", 0, "how often each server is measured under each load; 0 means as often as the load needs")
 	only := flags.String("only", "", "measure only the loads whose names match this regular expression, and keep the other results")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -68,10 +70,10 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
-	if *rounds < 1 {
-		return fmt.Errorf("-runs is %d, want at least 1", *rounds)
+	if *rounds < 0 {
+		return fmt.Errorf("-runs is %d, want at least 0", *rounds)
 	}
-	results := filepath.Join(*root, "bench", "results")
+	results := filepath.Join(*root, generated.Results)
 	r := runner{root: *root, results: results, rounds: *rounds, out: os.Stderr}
 	switch flags.Arg(0) {
 	case "run":

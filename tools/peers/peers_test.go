@@ -20,7 +20,7 @@ func newRepository(t *testing.T) string {
 	t.Helper()
 	root := t.TempDir()
 	page := "before\n" + generated.Begin("summary") + "stale\n" + generated.End + "\nafter\n"
-	for _, part := range []string{"headline", "private", "stores", "machine", sdksID} {
+	for _, part := range []string{"headline", "private", "stores", "cluster", "machine", sdksID} {
 		page += generated.Begin(part) + generated.End
 	}
 	script := `#!/bin/sh
@@ -83,7 +83,7 @@ func TestRunAndRender(t *testing.T) {
 	results := filepath.Join(root, "bench", "results")
 	var progress bytes.Buffer
 	r := runner{root: root, results: results, rounds: 2, out: &progress}
-	err := r.run(t.Context(), regexp.MustCompile("^broadcast-1|private-stored-64|redis-disk-512|idle|keys-million|keys-single|streams-read|crowd-tls|stores-single"))
+	err := r.run(t.Context(), regexp.MustCompile("^broadcast-1|private-stored-64|redis-disk-512|idle|keys-single|streams-read|crowd-tls|stores-single"))
 	if want := "broadcast-1, redis (6 lost, 40 messages received)"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("run returned %v, want an error with %q", err, want)
 	}
@@ -104,7 +104,6 @@ func TestRunAndRender(t *testing.T) {
 		"| 6.00 | Caddy plugin: 2.00 | **the rival** | `streams-read` |",
 		"| Median reply time (ms) | 0.90 | " + insertPlusUnstored.label + ": 0.60 | **the rival** |",
 		"| Pushes a second | 200 | Redis: 100 | gopush |",
-		"| Pushes a second | 105 | Centrifuge library: 100 | about equal |",
 		"| p99 latency (ms) | 7.00 | Nchan: 7.00 | about equal | `crowd-tls` |",
 		"| Messages a second | – | – | not measured |",
 		// These are rows of the comparison of the stores.

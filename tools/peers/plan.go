@@ -1,6 +1,9 @@
 package main
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // A row is a figure of the manual. It compares some subjects under one load.
 type row struct {
@@ -14,6 +17,17 @@ type row struct {
 type load struct {
 	id   string // is also the name of its file in bench/results
 	args string // are the arguments of gopush-bench or a call of crowdTool, without the subject
+}
+
+// rounds returns how often each subject runs the load, unless the flag -runs is set.
+func (l load) rounds() int {
+	switch {
+	case strings.HasPrefix(l.id, "private-"): // Some of these races are close.
+		return 7
+	case l == idle, l == handshakes: // Memory hardly varies, and the other load pools its own runs.
+		return 1
+	}
+	return 3
 }
 
 // A metric is a figure that gopush-bench reports.
@@ -42,6 +56,7 @@ var (
 	cpuPerPush         = cost("cpu_us_per_push", "CPU time for each (µs)", 1)
 	cpuPerConnection   = cost("cpu_us_per_connection", "CPU time for each (µs)", 1)
 	bytesPerConnection = cost("bytes_per_connection", "Memory (bytes)", 0)
+	bytesWithKernel    = cost("bytes_per_connection_with_kernel", "With the kernel's share (bytes)", 0)
 	resumeSeconds      = cost("seconds", "Time until all have caught up (s)", 2)
 	deliveryRate       = perSecond("deliveries_per_second", "Deliveries")
 	messageRate        = perSecond("messages_per_second", "Messages")
@@ -53,8 +68,9 @@ var (
 // Several tables share these loads.
 var (
 	idle            = load{"idle", "idle --steps 2000,18000"}
-	singleBroadcast = load{"broadcast-1", "broadcast -n 10000 -m 32"}
-	pipelined       = load{"private-64", "unicast -n 2000 -m 100000 -p 1 --pipelined"}
+	singleBroadcast = load{"broadcast-1", "broadcast -n 10000 -m 20"}
+	handshakes      = load{"crowd-tls", crowdTool + " --load tls -n 3000 --runs 10"}
+	pipelined       = load{"private-64", "unicast -n 2000 -m 80000 -p 1 --pipelined"}
 )
 
 // crowdTool is the program of tools/crowd, which prints its results as gopush-bench does.
@@ -63,9 +79,9 @@ const crowdTool = "bin/crowd"
 // headlineRows returns the main figures of the Comet server, for gopush and each broker.
 func headlineRows() []row {
 	all := []subject{gopushTCP, redis, nats, mosquitto, nchan}
-	bursts := load{"broadcast-8", "broadcast -n 10000 -m 48 --window 8 --pipelined"}
+	bursts := load{"broadcast-8", "broadcast -n 10000 -m 32 --window 8 --pipelined"}
 	return slices.Concat(
-		rowsOf("An idle connection", idle, all, bytesPerConnection),
+		rowsOf("An idle connection", idle, all, bytesPerConnection, bytesWithKernel),
 		rowsOf("Broadcasts to 10,000, one at a time", singleBroadcast, all, deliveryRate, cpuPerDelivery),
 		rowsOf("Broadcasts in bursts of eight", bursts, all, deliveryRate, cpuPerDelivery),
 	)
@@ -103,34 +119,36 @@ func privateRows() []row {
 func summaryRows() []row {
 	const singlePush = "keys -k 1000000 -p 1 --pause 2ms --duration 2s --store postgres"
 	var (
-		brokers   = []subject{redis, nats, mosquitto, nchan}
-		sdk       = []subject{gopushSDK, centrifugeLibrary}
-		library   = []subject{gopush, centrifugeLibrary}
-		webSocket = []subject{gopushWS, nchan}
-		crowd     = []subject{gopush.withThreads(2), nchan.withThreads(1), nchan.withThreads(2)}
-		xadd      = []subject{gopushStreams, redisStreams}
-		durable   = []subject{gopush, peer("reference", "`@durable-streams/server`"), peer("caddy", "Caddy plugin")}
+		brokers    = []subject{redis, nats, mosquitto, nchan}
+		sdk        = []subject{gopushSDK, centrifugeLibrary}
+		library    = []subject{gopush, centrifugeLibrary}
+		webSocket  = []subject{gopushWS, nchan}
+		crowd      = []subject{gopush.withThreads(2), nchan.withThreads(1), nchan.withThreads(2)}
+		oneThread  = []subject{gopush.withThreads(1), nchan.withThreads(1)}
+		twoThreads = []subject{gopush.withThreads(2), nchan.withThreads(2)}
+		connecting = load{"crowd-connect", crowdTool + " --load connect -n 10000"}
+		xadd       = []subject{gopushStreams, redisStreams}
+		durable    = []subject{gopush, peer("reference", "`@durable-streams/server`"), peer("caddy", "Caddy plugin")}
 	)
 	return slices.Concat(
 		rowsOf("Single broadcasts without io_uring", singleBroadcast, append([]subject{gopushEpoll}, brokers...), cpuPerDelivery),
 		rowsOf("Connect and subscribe", load{"connect", "connect -n 10000"}, append([]subject{gopushTCP}, brokers...), cpuPerConnection),
 		rowsOf("Private messages from HTTP to WebSocket", load{"unicast-http", "unicast -n 2000 -m 40000"}, webSocket, messageRate, p99Latency),
-		rowsOf("The same at 5,000 a second", load{"unicast-rate", "unicast -n 2000 -m 25000 --rate 5000"}, webSocket, p99Latency),
+		rowsOf("The same at 5,000 a second", load{"unicast-rate", "unicast -n 2000 -m 15000 --rate 5000"}, webSocket, p99Latency),
 		rowsOf("Private messages during broadcasts", load{"crowd-broadcast", crowdTool + " --load broadcast -n 10000"}, crowd, p99Latency),
-		rowsOf("The same while 10,000 clients connect", load{"crowd-connect", crowdTool + " --load connect -n 10000"}, crowd, p99Latency),
-		rowsOf("The same during 3,000 TLS handshakes", load{"crowd-tls", crowdTool + " --load tls -n 3000"}, crowd, p99Latency),
+		rowsOf("The same while 10,000 clients connect, with one thread each", connecting, oneThread, p99Latency),
+		rowsOf("The same with two threads each", connecting, twoThreads, p99Latency),
+		rowsOf("Private messages during 3,000 TLS handshakes, with one thread each", handshakes, oneThread, p99Latency),
+		rowsOf("The same with two threads each", handshakes, twoThreads, p99Latency),
 
-		rowsOf("An idle Centrifuge client", idle, sdk, bytesPerConnection),
+		rowsOf("An idle Centrifuge client", idle, sdk, bytesPerConnection, bytesWithKernel),
 		rowsOf("Single broadcasts to Centrifuge clients", singleBroadcast, sdk, cpuPerDelivery),
 		rowsOf("Deltas of a 4 kB document", load{"deltas", "deltas -n 1000 -m 60"}, library,
 			cpuPerDelivery, cost("bytes_per_message", "Bytes for each delivery", 0)),
-		rowsOf("4,000 Centrifuge clients resume from Redis",
-			load{"keys-resume", "resume -n 4000 --backlog 1 --protocol centrifuge --store redis --delay 1ms"}, library, resumeSeconds),
-		rowsOf("Pushes to a million keys in Redis", load{"keys-million", "keys -k 1000000"}, library, pushRate),
 		rowsOf("A single push to PostgreSQL", load{"keys-single-postgres", singlePush}, []subject{gopush, insertPlusUnstored}, medianReply),
 
 		rowsOf("Pipelined `PUBLISH`", pipelined, append([]subject{gopushPubSub}, brokers...), messageRate),
-		rowsOf("`XADD` on disk, one at a time", load{"redis-disk-1", "store --store disk -p 1 -m 20000"}, xadd, pushRate),
+		rowsOf("`XADD` on disk, one at a time", load{"redis-disk-1", "store --store disk -p 1 -m 10000"}, xadd, pushRate),
 		// With more messages, redis-server would rewrite its log during a run.
 		rowsOf("`XADD` on disk, 512 in flight", load{"redis-disk-512", "store --store disk -p 8 --batch 64 -m 250000"}, xadd, pushRate, cpuPerPush),
 		rowsOf("`XADD` in memory, 512 in flight", load{"redis-memory-512", "store --store memory -p 8 --batch 64 -m 400000"}, xadd, pushRate),
@@ -151,9 +169,24 @@ func storeRows() []row {
 	}
 	stores := []subject{store("Embedded", "disk"), store("Redis", "redis-disk --delay 1ms"), store("PostgreSQL", "postgres --delay 1ms")}
 	return slices.Concat(
-		rowsOf("512 concurrent pushes to a million keys", load{"stores-rate", "keys -k 1000000 -p 512"}, stores, pushRate),
+		rowsOf("512 concurrent pushes to a million keys", load{"stores-rate", "keys -k 1000000 -p 512 --duration 2s"}, stores, pushRate),
 		rowsOf("A single push", load{"stores-single", "keys -k 1000000 -p 1 --pause 2ms --duration 1s"}, stores, medianReply),
 		rowsOf("4,000 clients resume, with 10 messages each", load{"stores-resume", "resume -n 4000 --backlog 10"}, stores, resumeSeconds),
+	)
+}
+
+// clusterRows returns what a cluster of three nodes costs, beside one node. Rates would say
+// nothing, because all nodes share the cores of one machine.
+func clusterRows() []row {
+	cpu := cost("cpu_us_per_delivery_with_store", "CPU time for each delivery (µs)", 1)
+	setups := []subject{
+		{id: "one node", label: "One node", flags: "--subject gopush --store disk"},
+		{id: "one node, redis", label: "One node and Redis", flags: "--subject gopush --store redis-disk"},
+		{id: "three nodes", label: "Three nodes and Redis", flags: "--subject cluster-spread --store redis-disk"},
+	}
+	return slices.Concat(
+		rowsOf("Stored private messages from 64 waiting publishers", load{"cluster-private", "unicast -n 2000 -m 15000 -p 64 --expire 3600"}, setups, cpu),
+		rowsOf("Unstored broadcasts to 6,000, one at a time", load{"cluster-broadcast", "broadcast -n 6000 -m 20"}, setups, cpu),
 	)
 }
 
@@ -175,7 +208,7 @@ type workload struct {
 
 // workloads returns everything that is measured.
 func workloads() (all []workload) {
-	for _, r := range slices.Concat(headlineRows(), privateRows(), summaryRows(), storeRows()) {
+	for _, r := range slices.Concat(headlineRows(), privateRows(), summaryRows(), storeRows(), clusterRows()) {
 		i := slices.IndexFunc(all, func(w workload) bool { return w.load == r.load })
 		if i < 0 {
 			i, all = len(all), append(all, workload{load: r.load, progress: r.metric})

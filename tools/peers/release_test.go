@@ -68,7 +68,7 @@ func TestOneSlowRoundIsNoRegression(t *testing.T) {
 
 func TestReleaseRefusesBadFlags(t *testing.T) {
 	for flag, want := range map[string]string{
-		"-runs=0":      "want at least 1",
+		"-runs=-1":     "want at least 0",
 		"-only=nosuch": "the loads are broadcast, unicast-http",
 	} {
 		err := run(t.Context(), []string{"-root", t.TempDir(), flag, "release", "old"})

@@ -20,10 +20,11 @@ func render(root, dir string) error {
 		return err
 	}
 	return generated.Update(filepath.Join(root, generated.Page), map[string]string{
-		"headline": generated.Table(all.cellsOfAll(headlineRows(), brokerLabels())),
+		"headline": all.tableOfAll(headlineRows()),
 		"private":  all.tableOfPrivate(),
 		"summary":  all.tableOfBest(summaryRows()),
-		"stores":   generated.Table(all.cellsOfAll(storeRows(), []string{"Embedded", "Redis", "PostgreSQL"})),
+		"stores":   all.tableOfAll(storeRows()),
+		"cluster":  all.tableOfAll(clusterRows()),
 		"machine":  describeMachines(all),
 		sdksID:     formatSDKs(&sdks),
 	})

@@ -83,18 +83,7 @@ func (o *workloadResult) ratios(subject, by, name string) (all []float64) {
 	return all
 }
 
-func save(dir, name string, v any) error {
-	text, err := json.MarshalIndent(v, "", " ")
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(dir, name+".json"), append(text, '\n'), 0o644)
-}
-
-// read reads a file written by save. If the file does not exist, v is unchanged.
+// read reads a file written by generated.Save. If the file does not exist, v is unchanged.
 func read(dir, name string, v any) error {
 	text, err := os.ReadFile(filepath.Join(dir, name+".json"))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,16 +24,11 @@ import (
 // runTimeout is the time limit of a run. The slowest run normally takes a minute.
 const runTimeout = 4 * time.Minute
 
-// idleConcurrency is the number of servers whose idle memory is measured at the same time. Such a
-// run mostly waits for the memory to settle, and reports no time that other processes could
-// distort.
-const idleConcurrency = 3
-
 // runner measures workloads one after the other.
 type runner struct {
 	root    string
 	results string
-	rounds  int
+	rounds  int       // 0 means the number that each load needs
 	out     io.Writer // receives a line for each run
 }
 
@@ -51,11 +47,7 @@ func (r *runner) runWorkloads(ctx context.Context, all ...workload) error {
 	began, host := time.Now(), describeMachine(r.root)
 	var faults []error
 	for _, w := range all {
-		concurrency := 1
-		if w.load == idle {
-			concurrency = idleConcurrency
-		}
-		o, err := r.measure(ctx, w, concurrency, func(what string, f figures, err error) {
+		o, err := r.measure(ctx, w, 1, func(what string, f figures, err error) {
 			fmt.Fprintf(r.out, "%8s  %s: %s\n", time.Since(began).Round(time.Second), what, w.progress.formatRun(f, err))
 		})
 		if err != nil {
@@ -66,7 +58,7 @@ func (r *runner) runWorkloads(ctx context.Context, all ...workload) error {
 			fmt.Fprintf(r.out, "%8s  %s, %s ÷ %s: %s\n", "", w.id, w.subjects[0].id, s.id, formatRange(ratios, 2))
 		}
 		o.Machine = host
-		if err := save(r.results, w.id, o); err != nil {
+		if err := generated.Save(r.results, w.id, o); err != nil {
 			return err
 		}
 		for _, s := range o.Series {
@@ -86,7 +78,7 @@ func (r *runner) measure(ctx context.Context, w workload, concurrency int, repor
 	for _, s := range subjects {
 		o.Series = append(o.Series, series{Subject: s.id, Command: strings.TrimSpace(s.env + " " + commandLine(w.args) + " " + s.flags)})
 	}
-	for round := range r.rounds {
+	for round := range cmp.Or(r.rounds, w.rounds()) {
 		for batch := range slices.Chunk(subjects, concurrency) {
 			results, errs := make([]figures, len(batch)), make([]error, len(batch))
 			var running sync.WaitGroup

@@ -14,19 +14,24 @@ const equalityTolerance = 0.1
 // results holds the result of each load, by its ID.
 type results map[string]*workloadResult
 
-// brokerLabels returns the columns of the tables that show each broker.
-func brokerLabels() []string {
-	return []string{gopush.label, redis.label, nats.label, mosquitto.label, nchan.label}
+// tableOfAll returns a table with a column for each subject of the first row.
+func (all results) tableOfAll(rows []row) string {
+	return generated.Table(all.cellsOfAll(rows, rows[0].subjects))
 }
 
-// cellsOfAll returns a table with a column for the subjects of each label.
-func (all results) cellsOfAll(rows []row, labels []string) [][]string {
-	table := [][]string{slices.Concat([]string{"Workload", "Figure"}, labels, []string{"Name"})}
+// cellsOfAll returns a table with the given columns, to which subjects are matched by their labels.
+func (all results) cellsOfAll(rows []row, columns []subject) [][]string {
+	titles := []string{"Workload", "Figure"}
+	for _, s := range columns {
+		titles = append(titles, s.label)
+	}
+
+	table := [][]string{append(titles, "Name")}
 	for _, r := range rows {
 		cells := []string{r.title, r.metric.title}
-		for _, label := range labels {
+		for _, column := range columns {
 			cell := "–"
-			if s, ok := r.subjectWith(label); ok {
+			if s, ok := r.subjectWith(column.label); ok {
 				cell = r.cell(all[r.load.id], s)
 			}
 			cells = append(cells, cell)
@@ -41,7 +46,7 @@ func (all results) cellsOfAll(rows []row, labels []string) [][]string {
 func (all results) tableOfPrivate() string {
 	const column = 4 // follows that of Redis
 	rows := privateRows()
-	table := all.cellsOfAll(rows, brokerLabels())
+	table := all.cellsOfAll(rows, []subject{gopush, redis, nats, mosquitto, nchan})
 	table[0] = slices.Insert(table[0], column, "gopush ÷ Redis")
 	for i, r := range rows {
 		rival, _ := r.subjectWith(redis.label)
