@@ -107,21 +107,31 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 		l.g.memory.CatchUpProgress.Store(new(time.Now()))
 	}
 
-	switch {
-	case cu.waiting.Len() == 0:
+	if cu.waiting.Len() == 0 {
 		return false
-	case continued == budget:
+	}
+	if continued == budget {
 		return true
-	case !cu.isStalled(l):
-	// One address uses nearly all memory, so close only its connections. The other clients are not
-	// at fault.
-	case l.g.memory.TopAddress.Load().exists():
-		l.g.memory.TopAddress.Load().free(pageReserve, func() {})
-	default:
-		more = l.memory.CloseLargest(l, l.g.memory.CatchUpLimit()-int64(cu.neededByFirst(l)), budget)
+	}
+
+	if cu.isStalled(l) {
+		more = cu.freeMemory(l, budget)
 	}
 	l.wakeAt(time.Now().Add(memoryPollInterval))
 	return more
+}
+
+// freeMemory closes connections so that the first queued catch-up can read its page. It reports
+// whether there is more to do in the next turn.
+func (cu *catchUps) freeMemory(l *loop, budget int) (more bool) {
+	// If one address uses nearly all memory, the other clients are not at fault.
+	if top := l.g.memory.TopAddress.Load(); top.exists() {
+		top.free(pageReserve, func() {})
+		return false
+	}
+
+	target := l.g.memory.CatchUpLimit() - int64(cu.neededByFirst(l))
+	return l.memory.CloseLargest(l, target, budget)
 }
 
 // neededByFirst returns how many bytes the first queued catch-up needs for its next page.

@@ -58,17 +58,40 @@ func (sn *sender) TrackLag(l *loop, c *conn, isBusy bool, elapsed time.Duration)
 }
 
 // IsBehind reports whether c has a queue in which new output would count as unread.
+//
+//	Queue | Listener | Kernel's memory | Client lags | New output
+//	no    | any      | any             | any         | is not queued yet
+//	yes   | other    | any             | any         | is unread
+//	yes   | public   | enough          | any         | is unread
+//	yes   | public   | short           | yes         | is unread
+//	yes   | public   | short           | no          | is held back
 func (sn *sender) IsBehind(l *loop, c *conn) bool {
-	return c.out != nil && (c.out.lag >= maxLag || c.kind() != Public || !l.g.sockets.IsShort())
+	if c.out == nil {
+		return false
+	}
+
+	nodeHoldsBack := c.kind() == Public && l.g.sockets.IsShort()
+	clientLags := c.out.lag >= maxLag
+	return !nodeHoldsBack || clientLags
 }
 
 // ExceedsLimits reports whether new output of the given numbers of bytes and messages would exceed
-// the limits on c's unread output. A client without unread messages may get any single message.
+// the limits on c's unread output.
 func (sn *sender) ExceedsLimits(l *loop, c *conn, bytes, messages int) bool {
-	unreadBytes, unreadMessages := c.out.unread()
-	if messages <= 0 || unreadBytes == 0 || !sn.IsBehind(l, c) {
+	// Output without messages has a limit in the code that produces it.
+	if messages <= 0 {
 		return false
 	}
+	// A client without unread output may get any single message, however large.
+	unreadBytes, unreadMessages := c.out.unread()
+	if unreadBytes == 0 {
+		return false
+	}
+	// Held-back output counts only against max_memory_bytes.
+	if !sn.IsBehind(l, c) {
+		return false
+	}
+
 	limits := l.g.limits.Load()
 	return unreadBytes+bytes > limits.MaxPendingBytes || unreadMessages+messages > limits.MaxPendingMessages
 }

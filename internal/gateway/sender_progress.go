@@ -54,7 +54,8 @@ func (sn *sender) isReceiving(l *loop, c *conn, p poll.Progress) bool {
 	}
 
 	late, ok := sn.late[c.index]
-	if !ok || late.lastRequest != c.lastRequest || late.state != c.state {
+	isSameWait := ok && late.lastRequest == c.lastRequest && late.state == c.state
+	if !isSameWait {
 		end := p.Acknowledged + uint64(p.Unacknowledged+sn.Unsent(c))
 		late = lateClient{end: end, since: l.seconds(), lastRequest: c.lastRequest, state: c.state}
 	}
@@ -70,20 +71,36 @@ func (sn *sender) isReceiving(l *loop, c *conn, p poll.Progress) bool {
 
 // IsFinishing reports whether c, which is closing, needs more time because its link is slow. If the
 // socket were closed, the client's next heartbeat would reset the connection, and the client would
-// not get its disconnect notice. A node that stops does not wait, since its clients return anyway.
+// not get its disconnect notice.
 func (sn *sender) IsFinishing(l *loop, c *conn) bool {
-	if c.why == PeerClosed || l.g.admission.Rejection() != nil || l.drain.IsShuttingDown() {
+	// A client that has caused the end needs no notice.
+	if c.why == PeerClosed {
 		return false
 	}
+	// The clients of a node that stops return anyway.
+	nodeStops := l.g.admission.Rejection() != nil || l.drain.IsShuttingDown()
+	if nodeStops {
+		return false
+	}
+	// Waiting helps only if the link, and not the client's program, limits the speed.
 	p := l.engine(c).progress(c)
-	if !p.IsKnown || p.IsBlocked || !sn.isReceiving(l, c, p) {
+	isLimitedByLink := p.IsKnown && !p.IsBlocked
+	if !isLimitedByLink || !sn.isReceiving(l, c, p) {
 		return false
 	}
-	return time.Duration(l.seconds()-sn.late[c.index].since)*tick < maxTransfer
+
+	waited := time.Duration(l.seconds()-sn.late[c.index].since) * tick
+	return waited < maxTransfer
 }
 
 // Abandon is called before the socket of c is closed. It limits how much of the remaining output
-// the kernel keeps, and for how long.
+// the kernel keeps, and for how long. The first matching row applies:
+//
+//	Client                    | Remaining output          | The kernel discards it
+//	has vanished, or given up | above maxAbandoned        | now
+//	is slow                   | refused by MayOrphan      | now
+//	has an open window        | any                       | after twice maxStall
+//	does not read             | any                       | after about orphanLifetime, by itself
 func (sn *sender) Abandon(l *loop, c *conn) {
 	sn.late = without(sn.late, c.index)
 
@@ -95,10 +112,11 @@ func (sn *sender) Abandon(l *loop, c *conn) {
 	isSlow := p.IsBlocked || c.why == Slow || c.why == Memory
 
 	switch {
-	case p.Unacknowledged > maxAbandoned && isUnwanted,
-		isSlow && !l.g.sockets.MayOrphan(p.Unacknowledged):
+	case isUnwanted && p.Unacknowledged > maxAbandoned:
 		l.engine(c).discardAfter(c, 0)
-	case p.Unacknowledged > 0 && !p.IsBlocked:
+	case isSlow && !l.g.sockets.MayOrphan(p.Unacknowledged):
+		l.engine(c).discardAfter(c, 0)
+	case !p.IsBlocked && p.Unacknowledged > 0:
 		l.engine(c).discardAfter(c, 2*maxStall)
 	}
 }

@@ -39,25 +39,39 @@ type stalledClose struct {
 
 func hasStoppedReading(p poll.Progress) bool { return p.IsBlocked && p.Stalled >= briefStall }
 
-// closeStalled closes stalled clients, the largest first, while they hold over three quarters of
-// the limit. If other output waits for max_memory_bytes, their queues may also keep only half of
-// that. Catch-ups can wait longer than pushes, so they give a client maxMemoryWait to read again.
+// closeStalled closes stalled clients during a shortage, while they hold memory that other clients
+// need. It keeps the smallest ones. For each further one, the first matching row applies:
+//
+//	With the kept ones, it holds   | Waiting for memory | Stalled for   | Result
+//	over 3/4 of the sockets' limit | any                | any time      | closed
+//	over half of max_memory_bytes  | pushes             | any time      | closed
+//	over half of max_memory_bytes  | only catch-ups     | maxMemoryWait | closed
+//	any amount                     | any                | any time      | kept
+//
+// Catch-ups can wait longer than pushes, so they give a client more time to read again.
 func (sb *socketBudget) closeStalled(ctx context.Context) {
+	if !sb.IsShort() {
+		return
+	}
+
 	maxHeld, maxQueued := sb.Limit()/4*3, sb.memory.Limit()/2
-	delaysPushes := sb.memory.Used() > sb.memory.FanoutLimit()
-	needsQueues := delaysPushes || sb.stats.WaitingForMemory.Load() > 0
-	hasRoom := sb.Measured() <= maxHeld && !needsQueues
-	if hasRoom || !sb.IsShort() {
+	socketsAreFull := sb.Measured() > maxHeld
+	pushesWait := sb.memory.Used() > sb.memory.FanoutLimit()
+	catchUpsWait := sb.stats.WaitingForMemory.Load() > 0
+	if !socketsAreFull && !pushesWait && !catchUpsWait {
 		return
 	}
 
 	var held, queued int64
 	for _, s := range sb.findStalled(ctx) {
-		isOverdue := delaysPushes || s.stalled >= maxMemoryWait
+		fillsSockets := held+s.bytes > maxHeld
+		fillsQueues := queued+s.queued > maxQueued
 		switch {
-		case held+s.bytes > maxHeld:
+		case fillsSockets:
 			sb.close(s, errFullSockets)
-		case needsQueues && isOverdue && queued+s.queued > maxQueued:
+		case fillsQueues && pushesWait:
+			sb.close(s, errFullQueues)
+		case fillsQueues && catchUpsWait && s.stalled >= maxMemoryWait:
 			sb.close(s, errFullQueues)
 		default:
 			held += s.bytes
@@ -77,7 +91,8 @@ func (sb *socketBudget) findStalled(ctx context.Context) []busySocket {
 	var stalled []busySocket
 	sb.measure(ctx, func(s busySocket, fd int32) {
 		p := sb.progressOf(fd)
-		if !hasStoppedReading(p) && p.Silent < maxSilence {
+		isStalled := hasStoppedReading(p) || p.Silent >= maxSilence
+		if !isStalled {
 			return
 		}
 
