@@ -3,10 +3,12 @@ package pusher
 import (
 	"context"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"slices"
 
+	"gopush/internal/base/jsonerr"
 	"gopush/internal/message"
 	"gopush/internal/namespace"
 	"gopush/internal/web"
@@ -106,6 +108,10 @@ func inBatch(index int, err error) error {
 func parseBody(body []byte, v any) error {
 	if web.HasMoreElements(body, 2*web.MaxBatchItems, "") { // Each event may have a list of channels.
 		return web.BadBody("the lists are too long; give at most %d channels, or a batch of at most %d events", maxTriggerChannels, web.MaxBatchItems)
+	}
+	// Package json reads the body twice, so it is only asked for its errors.
+	if jsonv2.Unmarshal(body, v, jsonerr.Lenient) == nil {
+		return nil
 	}
 	err := json.Unmarshal(body, v)
 	switch mismatch, isMismatch := errors.AsType[*json.UnmarshalTypeError](err); {
