@@ -37,8 +37,11 @@ func (a *API) serveMethod(w http.ResponseWriter, r *http.Request) error {
 	if name == "batch" {
 		return a.serveBatch(w, r, body)
 	}
-	if err := parseParams(body, &struct{}{}); err != nil {
-		return web.BadBody("%v", err)
+	// The quick check comes first, because the method parses the body again.
+	if isObject := body[0] == '{' && message.IsJSON(body); !isObject {
+		if err := parseParams(body, &struct{}{}); err != nil {
+			return web.BadBody("%v", err)
+		}
 	}
 	// The caller gets an HTTP status for a missing right, as on all other routes.
 	if err := web.CallerOf(r).CheckRight(methods[name].right); err != nil {
