@@ -3,31 +3,33 @@ package web
 import (
 	"bytes"
 	"encoding/json"
-)
 
-// maxSingleBytes keeps the bodies of parseSingle below the nesting limit of encoding/json.
-const maxSingleBytes = 16 << 10
+	"gopush/internal/message"
+)
 
 // parseSingle is a shortcut for the batches that the client libraries send for most pushes:
 //
 //	{"messages":[{"key":"a","idempotency_key":"b","payload":…}]}
 //
 // Decoding them with reflection would take a quarter of the node's time for the push. If ok is
-// true, parseJSON would have the same result. Any other body is left to that function.
+// true, parseJSON would have the same result, except for the field isCompact. Any other body is left
+// to that function.
 func parseSingle(body []byte) (b batch, ok bool) {
 	rest, hasStart := bytes.CutPrefix(body, []byte(`{"messages":[{`))
 	rest, hasEnd := bytes.CutSuffix(rest, []byte(`}]}`))
-	if !hasStart || !hasEnd || len(body) > maxSingleBytes {
+	if !hasStart || !hasEnd {
 		return batch{}, false
 	}
 	b.Messages = make([]batchItem, 1)
 	for item := &b.Messages[0]; ; {
 		name, value, _ := bytes.Cut(rest, []byte(":"))
 		if string(name) == `"payload"` { // The payload must be the last member.
-			if !json.Valid(value) {
+			syntax := message.SyntaxOf(value)
+			if syntax == message.NotJSON {
 				return batch{}, false
 			}
 			item.Payload = bytes.Clone(bytes.TrimSpace(value))
+			item.isCompact = syntax == message.CompactJSON
 			return b, true
 		}
 		value, rest, _ = bytes.Cut(value, []byte(","))

@@ -3,6 +3,8 @@ package web
 import (
 	"reflect"
 	"testing"
+
+	"gopush/internal/message"
 )
 
 const packagePush = `{"messages":[{"key":"inbox:#42","wake_after":30,"priority":"high","replace":"likes",` +
@@ -14,7 +16,7 @@ func FuzzParseSingle(f *testing.F) {
 	}
 	f.Add([]byte(packagePush))
 	for _, members := range []string{
-		``, `"payload": null `, `"payload":1,"key":"a"`, `"payload":1},{"payload":2`, `"key":"a,b","payload":1`,
+		``, `"payload": null `, `"payload":[1, 2]`, `"payload":1,"key":"a"`, `"payload":1},{"payload":2`, `"key":"a,b","payload":1`,
 		`"key":"\u0061","payload":1`, `"key":","payload":1`, `"expire":1,"expire":null,"payload":"ä"`, `"expire":-1,"payload":1`,
 	} {
 		f.Add([]byte(`{"messages":[{` + members + `}]}`))
@@ -22,6 +24,9 @@ func FuzzParseSingle(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var want batch
 		err := parseJSON(body, &want)
+		if err == nil && len(want.Messages) == 1 {
+			want.Messages[0].isCompact = message.SyntaxOf(want.Messages[0].Payload) == message.CompactJSON
+		}
 		if got, ok := parseSingle(body); ok && (err != nil || !reflect.DeepEqual(got, want)) {
 			t.Errorf("parseSingle(%q) = %+v, want %+v and the error %v", body, got, want, err)
 		}
