@@ -13,7 +13,7 @@ import (
 
 // rebuildEdit rebuilds the first waiting push of a channel if that push is an outdated edit, and
 // reports whether it was. If the edited message no longer exists, the push fails instead.
-func (h *Hub) rebuildEdit(ctx context.Context, at location) bool {
+func (h *Hub) rebuildEdit(ctx context.Context, at location) (wasOutdated bool) {
 	c := at.channel
 	at.bucket.mu.Lock()
 	p := c.firstWaitingEdit()
@@ -21,10 +21,15 @@ func (h *Hub) rebuildEdit(ctx context.Context, at location) bool {
 	if p == nil {
 		return false
 	}
+
 	current, err := h.features.Versions.Current(ctx, c.key, p.push.Meta.First)
-	if err != nil || p.push.Meta.FitsEdited(current) {
+	if err != nil {
+		return false // The store refuses an outdated edit again, which leads back here.
+	}
+	if p.push.Meta.FitsEdited(current) {
 		return false
 	}
+
 	caller := p.call.from
 	at.bucket.mu.Lock()
 	c.updateEdits(p.push.Meta.First, current)

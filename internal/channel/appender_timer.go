@@ -49,16 +49,26 @@ func (t *appendTimer) contextUntil(deadline time.Time, slack, grace time.Duratio
 	if deadline.IsZero() {
 		return context.Background()
 	}
-	if t.ctx != nil {
-		if end, _ := t.ctx.Deadline(); t.ctx.Err() == nil && !end.After(deadline) && deadline.Sub(end) < slack {
-			return t.ctx
-		}
-		t.stop()
+	if t.isReusable(deadline, slack) {
+		return t.ctx
 	}
+
+	t.stop()
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
 	t.ctx, t.cancel = ctx, cancel
 	t.overdue = time.AfterFunc(time.Until(deadline)+grace, func() { onOverdue(ctx) })
 	return ctx
+}
+
+// isReusable reports whether t has a live context that ends at the deadline, or less than "slack"
+// before it.
+func (t *appendTimer) isReusable(deadline time.Time, slack time.Duration) bool {
+	if t.ctx == nil || t.ctx.Err() != nil {
+		return false
+	}
+	end, _ := t.ctx.Deadline()
+	early := deadline.Sub(end)
+	return early >= 0 && early < slack
 }
 
 // stop releases the context and stops its timer.

@@ -140,31 +140,33 @@ func newClock(ctx context.Context, cfg Config, shared store.Shared, patterns *pa
 	}
 
 	switch {
-	case cfg.Owns == nil && k.epoch != nil:
+	case k.inCluster:
+		k.saveFirstClusterLimit(ctx)
+		return k, nil
+	case shared != nil:
 		if err := k.loadChosen(ctx, shared); err != nil {
 			return k, err
 		}
 		// Begin a new epoch (a numbered period of key ownership; see epoch.go). The store can then
 		// recognize and refuse delayed appends that this node sent before it restarted.
 		return k, k.leaveEpoch(ctx, 0)
-	case cfg.Owns == nil:
+	default:
 		return k, k.renewLimit(ctx, 0)
 	}
+}
 
-	// Save the current time as this cluster node's first ID limit (the highest ID that it may
-	// assign; IDs are timestamps). Other nodes start their IDs above this limit, so a limit in the
-	// future would move their IDs into the future, too.
-	//
-	// A moment later the limit lies in the past, so the node must soon raise it. If the store is
-	// unreachable then, the node uses the IDs just below the limit; see idAt. This cannot repeat an
-	// ID from before a restart, because all new IDs are also above k.lowerBound, which was set
-	// above to the highest limit of earlier processes.
-	//
-	// The error is ignored. If the limit cannot be saved now, the node saves a limit before it
-	// assigns an ID.
-	limit = max(limit, message.IDAt(k.now()))
+// saveFirstClusterLimit saves the current time as the first ID limit of a node in a cluster. Other
+// nodes start their IDs above this limit, so a limit in the future would move their IDs into the
+// future, too.
+//
+// A moment later the limit lies in the past, so the node must soon raise it. If the store is
+// unreachable then, the node uses the IDs just below the limit; see idAt. This cannot repeat an ID
+// from before a restart, because all new IDs are also above k.lowerBound, the highest limit of
+// earlier processes.
+func (k *idClock) saveFirstClusterLimit(ctx context.Context) {
+	limit := max(k.lowerBound.Load(), message.IDAt(k.now()))
+	// If the limit cannot be saved now, the node saves a limit before it assigns an ID.
 	_ = k.raiseLimit(ctx, limit, limit)
-	return k, nil
 }
 
 // hasOtherWriters reports whether other processes may assign IDs and store messages.
@@ -224,13 +226,19 @@ func (k *idClock) isLimitStale(now time.Time) bool {
 // renewLimit raises the ID limit (the highest ID that the node may assign) above both the given
 // ID and the ID for the current time, unless the limit is high enough already.
 func (k *idClock) renewLimit(ctx context.Context, id int64) error {
-	now, used, m := message.IDAt(k.now()), max(k.lowerBound.Load(), id), k.margins()
+	now := message.IDAt(k.now())
+	used := max(k.lowerBound.Load(), id)
+	m := k.margins()
 	if !k.hasOtherWriters() {
-		return k.raiseLimit(ctx, max(now, used)+m.renewAt, max(now, used)+m.ahead)
+		highest := max(now, used)
+		return k.raiseLimit(ctx, highest+m.renewAt, highest+m.ahead)
 	}
+
 	// The next epoch begins above this limit. If the whole margin were added to an ID that is ahead
 	// of the clock, each change of a key's owner would move all IDs further into the future.
-	return k.raiseLimit(ctx, max(now+m.renewAt, used+maxLowerBoundOffset), max(now+m.ahead, used+idsIn(firstLimitMargin)))
+	needed := max(now+m.renewAt, used+maxLowerBoundOffset)
+	limit := max(now+m.ahead, used+idsIn(firstLimitMargin))
+	return k.raiseLimit(ctx, needed, limit)
 }
 
 // raiseLimit sets the ID limit, the highest ID that the node may assign, to the given limit. It
@@ -282,7 +290,9 @@ func idsIn(d time.Duration) int64 { return int64(d / message.IDTick) }
 // While the store fails, the limit cannot be raised, so the result stops increasing and lies in the
 // past. That is acceptable, because the order of IDs matters more than the accuracy of their time.
 func (k *idClock) idAt(now time.Time) int64 {
-	return max(k.idAboveLowerBound(now), k.lastPosition.Load(), min(message.IDAt(now), k.effectiveLimit()-k.margins().reserve))
+	lowest := max(k.idAboveLowerBound(now), k.lastPosition.Load())
+	fromClock := min(message.IDAt(now), k.effectiveLimit()-k.margins().reserve)
+	return max(lowest, fromClock)
 }
 
 // isLagging reports whether new message IDs, which are timestamps, would be earlier than the given
@@ -308,7 +318,9 @@ func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 	if lowerBound == 0 {
 		return 0
 	}
-	return lowerBound + min(max(message.IDAt(now)-k.lowerBoundSetAt.Load(), 0)/lowerBoundOffsetDivisor+minLowerBoundOffset, maxLowerBoundOffset)
+	elapsed := max(message.IDAt(now)-k.lowerBoundSetAt.Load(), 0)
+	offset := minLowerBoundOffset + elapsed/lowerBoundOffsetDivisor
+	return lowerBound + min(offset, maxLowerBoundOffset)
 }
 
 // effectiveLimit returns the ID limit (the highest ID that the node may assign), or math.MaxInt64
@@ -375,14 +387,20 @@ func (k *idClock) run(ctx context.Context) {
 			if k.epoch != nil && !k.renewalFailed.Load() {
 				k.epoch.invalidateClaims()
 			}
-			continue
 		case <-k.renew:
+			k.renewOrPause(ctx)
+			k.saveChosen(ctx)
 		}
-		if err := k.renewWithTimeout(ctx); err != nil && ctx.Err() == nil {
-			k.log.Warn("mid limit not renewed: message ids fall behind the clock until the store works", "err", err)
-			sleep.For(ctx, limitRetry)
-		}
-		k.saveChosen(ctx)
+	}
+}
+
+// renewOrPause raises the ID limit. If that fails, it logs the error and waits for limitRetry.
+func (k *idClock) renewOrPause(ctx context.Context) {
+	err := k.renewWithTimeout(ctx)
+	isStopping := ctx.Err() != nil
+	if err != nil && !isStopping {
+		k.log.Warn("mid limit not renewed: message ids fall behind the clock until the store works", "err", err)
+		sleep.For(ctx, limitRetry)
 	}
 }
 

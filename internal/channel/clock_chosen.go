@@ -33,11 +33,14 @@ func (k *idClock) noteChosen(b *bucket, id int64) {
 // loadChosen reads the bound that earlier processes have saved in s, and makes saveChosen use s.
 func (k *idClock) loadChosen(ctx context.Context, s store.Items) error {
 	items, err := s.GetItems(ctx, chosenSet, []string{""})
-	if err == nil && items[0] != nil {
+	if err != nil {
+		return err
+	}
+	if items[0] != nil {
 		k.savedChosen = items[0].Version
 	}
 	k.chosenStore = s
-	return err
+	return nil
 }
 
 // saveChosen raises the bound in the store if necessary. It adds a margin, so that most pushes
@@ -50,7 +53,8 @@ func (k *idClock) saveChosen(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()
 	bound := highest + idsIn(time.Second)
-	if k.chosenStore.PutItems(ctx, []store.Item{{Set: chosenSet, Version: bound}}) == nil {
-		k.savedChosen = bound
+	if err := k.chosenStore.PutItems(ctx, []store.Item{{Set: chosenSet, Version: bound}}); err != nil {
+		return
 	}
+	k.savedChosen = bound
 }

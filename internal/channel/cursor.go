@@ -6,7 +6,7 @@ package channel
 // cursor returns the ID up to which the listeners of c have received the stored messages, or do not
 // need them. In a cold channel, that is the ID after which the listeners began.
 func (c *Channel) cursor() int64 {
-	if c.state&loaded != 0 {
+	if c.state.has(loaded) {
 		return min(c.lastStored, c.highWater)
 	}
 	return c.highWater
@@ -29,7 +29,7 @@ func (e *emitter) skipTo(c *Channel, id int64) (touched SinkSet) {
 // setCursor records that the key has a stored message with the given ID, or none if the ID is 0. No
 // subscriber may lack the messages up to that ID.
 func (e *emitter) setCursor(c *Channel, id int64) {
-	if c.state&loaded == 0 {
+	if !c.state.has(loaded) {
 		e.wakeReads(c, id) // A cold channel does not know how far its blocking reads have got.
 		c.lastStored = id
 		c.state |= loaded
@@ -57,5 +57,7 @@ func (h *Hub) mayBeUnnoticed(c *Channel, id int64) bool {
 	if h.shared == nil || c.receivers() == 0 || !c.lacks(id) {
 		return false
 	}
-	return id > max(h.table.locate(c).bucket.lastChosen, h.shared.Created()) && id <= h.HighestID()
+	mayBeChosen := id <= h.table.locate(c).bucket.lastChosen || id > h.HighestID()
+	mayMarkLoss := id <= h.shared.Created()
+	return !mayBeChosen && !mayMarkLoss
 }

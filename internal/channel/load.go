@@ -10,10 +10,13 @@ func (h *Hub) HasPosition(key string) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	c := at.channel
-	if h.isRemote(key) {
-		return c != nil && c.state&(relayed|positioned) == relayed|positioned
+	if c == nil {
+		return false
 	}
-	return c != nil && c.state.isUpToDate()
+	if h.isRemote(key) {
+		return c.state.has(positioned)
+	}
+	return c.state.isUpToDate()
 }
 
 // Load prepares key for new subscribers by reading the key's last ID from the store. A client that
@@ -39,7 +42,9 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.isRemote(key) {
 		h.relays.becomeRelay(at.channel)
 	}
-	if at.channel.state&(positioned|needsSync|scheduled|loaded) == 0 {
+	hasLearnedMeanwhile := at.channel.state.hasAny(positioned | loaded)
+	willReadItself := at.channel.state.hasAny(needsSync | scheduled)
+	if !hasLearnedMeanwhile && !willReadItself {
 		h.relays.setLastStored(h, at.channel, info.Last)
 		if load.isOutdated {
 			h.loader.requestSync(at.channel)

@@ -126,13 +126,17 @@ func (p *patternSet) setRemoteSubscribers(sink SinkID, c *Channel, n int) {
 // patterns. It removes the pattern if there are none. The caller holds p.mu.
 func (p *patternSet) updateSnapshot(c *Channel) {
 	list := slices.Clone(p.all())
-	if i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel == c }); i >= 0 {
-		list[i] = c.patternSnapshot()
-		if c.listeners() == 0 {
-			list = slices.Delete(list, i, i+1)
-		}
-		p.list.Store(&list)
+	i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel == c })
+	if i < 0 {
+		return
 	}
+
+	if c.listeners() == 0 {
+		list = slices.Delete(list, i, i+1)
+	} else {
+		list[i] = c.patternSnapshot()
+	}
+	p.list.Store(&list)
 }
 
 // FeedPattern posts m, which another node has emitted, to the local subscribers of the pattern in

@@ -70,7 +70,8 @@ func (h *Hub) RunSafetyNet(ctx context.Context, countNodes func() int) {
 
 		nodes := countNodes()
 		hasOverflowed := n.unknown.hasOverflowed.Swap(false)
-		if nodes > 1 || h.clock.isOverlapping() || hasOverflowed {
+		isStoreInOtherUse := nodes > 1 || h.clock.isOverlapping()
+		if isStoreInOtherUse || hasOverflowed {
 			scan.neededUntil = time.Now().Add(maxAppendDelay)
 		}
 
@@ -127,8 +128,7 @@ func (n *safetyNet) compare(h *Hub, key string, last, since int64) {
 	if !n.isRunning.Load() || last == since {
 		return
 	}
-	isBehind, _ := h.compareLast(key, last)
-	if !isBehind {
+	if h.reconcileLast(key, last) == caughtUp {
 		return
 	}
 
@@ -148,9 +148,14 @@ func (n *safetyNet) repairOverdue(h *Hub) {
 	n.mu.Unlock()
 
 	for m, noticedAt := range missing {
-		if time.Since(noticedAt) >= repairDelay && n.repair(h, m) {
-			continue
+		if time.Since(noticedAt) >= repairDelay {
+			isDone := n.repair(h, m)
+			if isDone {
+				continue
+			}
 		}
+
+		// Keep the message for the next step.
 		n.mu.Lock()
 		n.missing = with(n.missing, m, noticedAt)
 		n.mu.Unlock()
@@ -166,7 +171,8 @@ func (n *safetyNet) repair(h *Hub, m storedID) (done bool) {
 		at.bucket.mu.Unlock()
 		return true
 	}
-	isBusy, hasListeners := c.state&(scheduled|needsSync) != 0, c.listeners() > 0
+	isBusy := c.state.hasAny(scheduled | needsSync)
+	hasListeners := c.listeners() > 0
 	at.bucket.mu.Unlock()
 	if isBusy {
 		return false

@@ -28,11 +28,13 @@ func (s *keyScan) isNeeded() bool { return s.beganAt.Before(s.neededUntil) }
 
 // next returns up to limit keys that are due for a check.
 func (s *keyScan) next(h *Hub, limit int) []string {
-	if len(s.buckets) == 0 && len(s.keys) == 0 {
+	isBetweenPasses := len(s.buckets) == 0 && len(s.keys) == 0
+	if isBetweenPasses {
 		if !s.isNeeded() || time.Since(s.endedAt) < scanPause {
 			return nil
 		}
-		s.buckets, s.beganAt = h.table.buckets, time.Now()
+		s.buckets = h.table.buckets
+		s.beganAt = time.Now()
 	}
 
 	for len(s.keys) < limit && len(s.buckets) > 0 {
@@ -60,14 +62,16 @@ type unknownKeys struct {
 // noteUnknown records that an append to key has an unknown outcome. The caller holds the bucket's
 // lock.
 func (n *safetyNet) noteUnknown(key string) {
+	if !n.isRunning.Load() {
+		return
+	}
+
 	u := &n.unknown
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	switch {
-	case !n.isRunning.Load():
-	case len(u.failedAt) < maxNetKeys:
+	if len(u.failedAt) < maxNetKeys {
 		u.failedAt = with(u.failedAt, key, time.Now())
-	default:
+	} else {
 		u.hasOverflowed.Store(true)
 	}
 }
@@ -75,19 +79,29 @@ func (n *safetyNet) noteUnknown(key string) {
 // next returns up to limit keys that are due for a check.
 func (u *unknownKeys) next(h *Hub, limit int) []string {
 	if len(u.keys) == 0 && time.Since(u.beganAt) >= unknownPause {
-		u.mu.Lock()
-		keys := slices.Collect(maps.Keys(u.failedAt))
-		u.mu.Unlock()
-
-		// A key is kept while its append hangs, or while its last check would probably fail.
-		mayExpire := len(keys) > 0 && h.appender.abandoned.Load() == 0 && h.reader.isStoreHealthy()
-		u.keys = slices.DeleteFunc(keys, func(key string) bool { return !u.review(h, key, mayExpire) })
-		u.beganAt = time.Now()
+		u.beginPass(h)
 	}
 	return takeFirst(&u.keys, limit)
 }
 
-// review reports whether key needs a check now. It forgets the key if no later check is needed.
+// beginPass fills u.keys with the keys that need a check.
+func (u *unknownKeys) beginPass(h *Hub) {
+	u.mu.Lock()
+	keys := slices.Collect(maps.Keys(u.failedAt))
+	u.mu.Unlock()
+
+	// A key is kept while its append hangs, or while its last check would probably fail.
+	mayExpire := len(keys) > 0 && h.appender.abandoned.Load() == 0 && h.reader.isStoreHealthy()
+	for _, key := range keys {
+		needsCheck := u.review(h, key, mayExpire)
+		if needsCheck {
+			u.keys = append(u.keys, key)
+		}
+	}
+	u.beganAt = time.Now()
+}
+
+// review forgets key if no later pass needs it, and reports whether this pass must check it.
 func (u *unknownKeys) review(h *Hub, key string, mayExpire bool) (needsCheck bool) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()

@@ -37,7 +37,7 @@ type Stats struct {
 	// Gaps counts how often a resuming client was notified that some of the messages that it had
 	// missed no longer exist.
 	Gaps atomic.Int64
-	// keys whose missed messages are being read from the store right now
+	// CatchingUp is the number of keys whose missed messages are being read from the store now.
 	CatchingUp     atomic.Int64
 	GapDisconnects atomic.Int64 // times a key's subscribers were disconnected for a missed message
 	Repairs        atomic.Int64 // times the safety net found that listeners lacked a stored message

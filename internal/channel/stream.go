@@ -50,19 +50,20 @@ func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
 		go h.serveStreamRequest(p, p.push)
 		return 0
 	}
-	p.stream, p.push = &streamRequest{h, p.push, write}, write.Push()
+	p.stream = &streamRequest{hub: h, request: p.push, write: write}
+	p.push = write.Push()
 	return h.startPush(p)
 }
 
-// finish passes the result of p to Streams. It reports whether the request is answered. If not,
-// the request has been started again.
-func (s *streamRequest) finish(p *pendingPush) (isAnswered bool) {
+// finish passes the result of p to Streams. If the stream has changed meanwhile, it starts the
+// request again. Otherwise the request is answered.
+func (s *streamRequest) finish(p *pendingPush) {
 	s.write.Finish(p.result)
 	if errors.Is(p.result.Err, message.ErrStreamChanged) {
 		go s.hub.serveStreamRequest(p, s.request)
-		return false
+		return
 	}
-	return true
+	p.call.completeOne()
 }
 
 func (h *Hub) serveStreamRequest(p *pendingPush, request *message.Push) {
@@ -78,20 +79,16 @@ func (h *Hub) serveStreamRequest(p *pendingPush, request *message.Push) {
 
 func (p *pendingPush) isOfStream() bool { return p.push.Meta.StreamKind() != message.NoStream }
 
-// awaitsLastStored reports whether p follows a message that the channel has not emitted yet. In
-// that case, it has put p back into the queue until the store is read, or has failed p. p must be
-// the only push of w.
-func (w *keyBatch) awaitsLastStored(p *pendingPush) bool {
-	if p.push.After <= w.channel.lastStored {
-		return false
-	}
+// postponeUntilSynced makes the channel read the store, because p follows a message that the
+// channel has not emitted yet. It puts p back into the queue, or fails p if that has happened too
+// often. p must be the only push of w.
+func (w *keyBatch) postponeUntilSynced(p *pendingPush) {
 	w.channel.state |= needsSync
-	if p.requeues < maxRequeues {
+	if p.mayRequeue() {
 		w.requeue([]*pendingPush{p})
 	} else {
 		p.fail(message.ErrStreamChanged)
 	}
-	return true
 }
 
 // setStream records whether the key of c is a stream. The caller holds the bucket's lock.
@@ -117,15 +114,20 @@ func (h *Hub) noteInfo(key string, info store.Info) {
 // mustConfirmStream reports whether a push to c is about to be refused only because of the bit
 // isStream. The caller holds the bucket's lock.
 func (c *Channel) mustConfirmStream() bool {
-	return c.state&isStream != 0 && c.hasWaitingPushes() && slices.ContainsFunc(c.extra.queue, func(p *pendingPush) bool { return !p.isStored() })
+	if !c.state.has(isStream) || !c.hasWaitingPushes() {
+		return false
+	}
+	return slices.ContainsFunc(c.extra.queue, func(p *pendingPush) bool { return !p.isStored() })
 }
 
 // confirmStream asks the store whether the key is still a stream, because any node may have deleted
 // it.
 func (l *loader) confirmStream(ctx context.Context, h *Hub, at location) {
-	if info, err := h.reader.info(ctx, at.channel.key); err == nil {
-		at.bucket.mu.Lock()
-		defer at.bucket.mu.Unlock()
-		at.channel.setStream(info.IsStream)
+	info, err := h.reader.info(ctx, at.channel.key)
+	if err != nil {
+		return // The key still counts as a stream, so the push is refused.
 	}
+	at.bucket.mu.Lock()
+	defer at.bucket.mu.Unlock()
+	at.channel.setStream(info.IsStream)
 }

@@ -63,6 +63,12 @@ func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 // a time.
 func (h *Hub) SubscribedAfter(prefix, after string, limit int) (keys []string) {
 	last := "" // the highest key that can still be in the result; empty until enough keys are found
+	mayBeOnPage := func(key string) bool {
+		if !strings.HasPrefix(key, prefix) || key <= after {
+			return false
+		}
+		return last == "" || key < last
+	}
 	truncate := func() {
 		slices.Sort(keys)
 		if len(keys) > limit {
@@ -70,19 +76,16 @@ func (h *Hub) SubscribedAfter(prefix, after string, limit int) (keys []string) {
 			last = keys[limit-1]
 		}
 	}
+
 	for i := range h.table.buckets {
-		b := &h.table.buckets[i]
-		b.mu.Lock()
-		for _, c := range b.channels {
-			for ; c != nil; c = c.next {
-				if strings.HasPrefix(c.key, prefix) && c.key > after && (last == "" || c.key < last) && c.localSubscribers() > 0 {
-					keys = append(keys, c.key)
-				}
+		keys = h.table.buckets[i].appendKeys(keys, func(c *Channel) int {
+			if !mayBeOnPage(c.key) {
+				return 0
 			}
-		}
-		b.mu.Unlock()
+			return c.localSubscribers()
+		})
 		if len(keys) > 2*limit {
-			truncate()
+			truncate() // This bounds the memory, and needs only few sorts.
 		}
 	}
 	truncate()

@@ -17,11 +17,15 @@ type table struct {
 // init allocates the buckets. New channels begin with the given state bits, and treat all message
 // IDs up to lowerBound as used. The argument lastChosen becomes bucket.lastChosen.
 func (t *table) init(lowerBound, lastChosen int64, initial state) {
-	t.seed, t.buckets = maphash.MakeSeed(), make([]bucket, numBuckets)
+	t.seed = maphash.MakeSeed()
+	t.buckets = make([]bucket, numBuckets)
 	for i := range t.buckets {
 		b := &t.buckets[i]
-		b.channels, b.lastID, b.initialState = make(map[uint64]*Channel), lowerBound, initial
-		b.loads, b.lastChosen = make(map[string]*pendingLoad), lastChosen
+		b.channels = make(map[uint64]*Channel)
+		b.loads = make(map[string]*pendingLoad)
+		b.initialState = initial
+		b.lastID = lowerBound
+		b.lastChosen = lastChosen
 	}
 }
 
@@ -31,7 +35,8 @@ func (t *table) hash(key string) uint64 { return maphash.String(t.seed, key) }
 
 // bucketOf returns the bucket for a hash, selected by its high bits.
 func (t *table) bucketOf(hash uint64) *bucket {
-	return &t.buckets[hash>>(64-bits.Len(uint(len(t.buckets)-1)))]
+	indexBits := bits.Len(uint(len(t.buckets) - 1))
+	return &t.buckets[hash>>(64-indexBits)]
 }
 
 // A location is a channel together with its hash and bucket.
@@ -86,11 +91,14 @@ type snapshot struct {
 	state                 state
 }
 
+// snapshot returns the current state of c. The caller holds the bucket's lock.
+func (c *Channel) snapshot() snapshot { return snapshot{c.highWater, c.lastStored, c.state} }
+
 func (t *table) snapshotOf(key string) snapshot {
 	at := t.lock(key)
 	defer at.bucket.mu.Unlock()
 	if c := at.channel; c != nil {
-		return snapshot{c.highWater, c.lastStored, c.state}
+		return c.snapshot()
 	}
 	return snapshot{}
 }
@@ -98,10 +106,14 @@ func (t *table) snapshotOf(key string) snapshot {
 // knowsLast reports whether s.lastStored can be trusted as the ID of the key's last stored message.
 // That is so if the channel has emitted the messages up to that ID, and will emit all later ones.
 func (s snapshot) knowsLast() bool {
-	isPositionedRelay := s.state&(relayed|positioned) == relayed|positioned
-	isCurrentRelay := isPositionedRelay && (s.state &^ relayed).isUpToDate()
-	isCurrent := s.state.isUpToDate() || isCurrentRelay
-	return isCurrent && s.lastStored <= s.highWater
+	if !s.state.has(loaded) || s.state.hasAny(outcomeUnknown|needsSync) {
+		return false
+	}
+	// A relay drops the messages of its owner until it knows where they continue.
+	if s.state.has(relayed) && !s.state.has(positioned) {
+		return false
+	}
+	return s.lastStored <= s.highWater
 }
 
 // pin keeps the channel of key in the table until unpin is called. A pin counts as a listener of
