@@ -1,0 +1,42 @@
+package gateway
+
+import "testing"
+
+// wakeCounter counts how often its loop is woken.
+type wakeCounter struct {
+	poller
+	wakes int
+}
+
+func (w *wakeCounter) wake() { w.wakes++ }
+
+// The appender calls Flush after each batch, and cannot sync the next one until Flush returns.
+func TestFlushLeavesALongQueueToTheLoop(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		items, wantDone, wantWakes int
+		isClosed                   bool
+	}{
+		{items: 1, wantDone: 1},
+		{items: publisherItems, wantDone: publisherItems},
+		{items: publisherItems + 1, wantWakes: 1},
+		{items: publisherItems + 1, wantDone: publisherItems + 1, isClosed: true},
+	} {
+		l := newFakeLoop(t.Fatalf).loop
+		counter := &wakeCounter{poller: l.poll}
+		l.poll = counter
+		l.closed = c.isClosed
+		done := 0
+		for range c.items {
+			l.queue.put(queueItem{do: func(*loop) { done++ }})
+		}
+
+		l.Flush()
+		if done != c.wantDone || counter.wakes != c.wantWakes {
+			t.Errorf("of %d items, Flush has done %d, and woken the loop %d times, want %d and %d", c.items, done, counter.wakes, c.wantDone, c.wantWakes)
+		}
+		if !l.mu.TryLock() {
+			t.Errorf("with %d items, Flush has kept the loop's lock", c.items)
+		}
+	}
+}
