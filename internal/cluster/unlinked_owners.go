@@ -37,6 +37,7 @@ func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 	for sleep.For(ctx, unlinkedPollInterval) == nil {
 		now := time.Now()
 		isAbsent := u.topology.Healthy() != nil && len(u.names()) > 0
+		u.watchNeverLinked()
 		mayLackReport := u.former.check(u.processes, now)
 		mustCompareAll = mustCompareAll || mayLackReport || isAbsent || !u.processes.IsHeldSince(lastPoll)
 		lastPoll = now
@@ -58,6 +59,20 @@ func (u *unlinkedOwners) names() (names []string) {
 		}
 	}
 	return names
+}
+
+// watchNeverLinked tells u.former of the running processes that this node has failed to link with
+// from the start.
+func (u *unlinkedOwners) watchNeverLinked() {
+	for _, p := range u.processes.Active() {
+		l := u.topology.links.To(p.Name)
+		if l == nil || !l.HasFailed() {
+			continue
+		}
+		if last, _ := l.Hello(); last.Instance != p.Instance {
+			u.former.noteNeverLinked(p.Instance)
+		}
+	}
 }
 
 // keys returns the keys with listeners that an unlinked node may own. With a static

@@ -116,3 +116,29 @@ func TestNewOwnerFindsMessageOfUnlinkedOwnerThatCrashes(t *testing.T) {
 		owner.wantPayloads(t, key, "1")
 	})
 }
+
+// A node starts while another one is cut off. That one returns with an outdated ring, stores a
+// message, and crashes before the two have had a link.
+func TestOwnerFindsMessageOfProcessThatWasNeverLinked(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b, shared := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
+		lease := new(endingLease)
+		owner := b.start(t, shared, "n2", func(cfg *cluster.Config) { cfg.Processes = lease })
+		b.change(func() {
+			b.nodes = append(b.nodes, cluster.Node{Name: "n1", Weight: 1, Admin: []string{"unreachable:1"}})
+		})
+		time.Sleep(time.Minute)
+		key := ownedKeys([]*node{owner})[0]
+		owner.subscribe(t, key)
+
+		stranger := new(fakeRegistry).start(t, shared, "n1", nil)
+		lease.other.Store(&cluster.Process{Name: "n1", Instance: "never linked"})
+		time.Sleep(2 * time.Second)
+		stranger.push(t, key, "1", time.Hour)
+		stranger.kill()
+		lease.other.Store(nil)
+
+		owner.wantPayloads(t, key, "1")
+	})
+}
