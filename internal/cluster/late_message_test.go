@@ -59,7 +59,7 @@ func TestMessageStoredWhileNewOwnerLoadsIsDelivered(t *testing.T) {
 		if err := <-pushed; err != nil || !owner.Owns(key) {
 			t.Fatalf("the push returned %v; the key has moved: %t", err, owner.Owns(key))
 		}
-		relay.wantPayloads(t, key, "12")
+		relay.wantPayloads(t, key, "1", "2")
 	})
 }
 
@@ -82,7 +82,7 @@ func TestUnknownAppendReachesLaterRelay(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if joinPayloads(page.Messages) != "?" {
+		if !slices.Equal(payloadsOf(page.Messages), []string{"?"}) {
 			relay.wantPayloads(t, key, "?")
 		}
 	})

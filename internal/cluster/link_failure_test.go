@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -140,7 +141,7 @@ func TestNonOwnerWriteIsReportedAfterReconnect(t *testing.T) {
 		nodes[0].storeLocally(t, key, "2")
 		w.restore(nodes[2])
 		waitFor(t, "the link is up", func() bool { return nodes[0].links.To("n3").Up() })
-		nodes[2].wantPayloads(t, key, "12")
+		nodes[2].wantPayloads(t, key, "1", "2")
 	})
 }
 
@@ -217,7 +218,7 @@ func TestSubscribeWhileOwnerHangsLosesNoMessage(t *testing.T) {
 		w.restore(nodes[2])
 		waitFor(t, "the link is up", func() bool { return nodes[0].links.To("n3").Up() })
 		nodes[2].push(t, key, "2", time.Minute)
-		nodes[0].wantPayloads(t, key, "12")
+		nodes[0].wantPayloads(t, key, "1", "2")
 	})
 }
 
@@ -298,7 +299,7 @@ func TestRelayOfOwnedKeyHasNoEffect(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.push(t, key, "1", time.Minute)
-		if got := joinPayloads(n.sink.messages("key*")); got != "1" {
+		if got := payloadsOf(n.sink.messages("key*")); !slices.Equal(got, []string{"1"}) {
 			t.Errorf("the pattern's subscriber received %q, want 1", got)
 		}
 	})
@@ -371,7 +372,7 @@ func TestSubscribeDuringOwnerChangeLosesNoMessage(t *testing.T) {
 		w.restore(nodes[1])
 		waitFor(t, "the link is up", func() bool { return nodes[0].links.To("n2").Up() })
 		nodes[1].push(t, key, "3", time.Minute)
-		nodes[0].wantPayloads(t, key, "0123")
+		nodes[0].wantPayloads(t, key, "0", "1", "2", "3")
 	})
 }
 

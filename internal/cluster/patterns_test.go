@@ -1,7 +1,7 @@
 package cluster_test
 
 import (
-	"strings"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,11 +27,11 @@ func TestPatternReceivesNonOwnerWriteOnce(t *testing.T) {
 		nodes[2].wantPayloads(t, key, "1")
 		nodes[2].push(t, key, "2", time.Minute)
 		waitFor(t, "the pattern has received both messages", func() bool {
-			s := joinPayloads(nodes[0].sink.messages("key*"))
-			return strings.Contains(s, "1") && strings.Contains(s, "2")
+			got := payloadsOf(nodes[0].sink.messages("key*"))
+			return slices.Contains(got, "1") && slices.Contains(got, "2")
 		})
 		// The messages come from two nodes over separate links, so they may arrive in either order.
-		if got := joinPayloads(nodes[0].sink.messages("key*")); got != "12" && got != "21" {
+		if got := payloadsOf(nodes[0].sink.messages("key*")); len(got) != 2 {
 			t.Errorf("the pattern's subscriber received %q, want 1 and 2", got)
 		}
 	})

@@ -33,8 +33,8 @@ func TestCrashedNodeLosesItsKeysAtOnce(t *testing.T) {
 				t.Fatalf("a push after the crash returned %v after %v", r, time.Since(began))
 			}
 		}
-		nodes[0].wantPayloads(t, key, "123")
-		nodes[1].wantPayloads(t, key, "123")
+		nodes[0].wantPayloads(t, key, "1", "2", "3")
+		nodes[1].wantPayloads(t, key, "1", "2", "3")
 
 		// Only the keys have moved. The node may still have clients for all that the others know.
 		missing := nodes[0].Peers().Apply(t.Context(), "ended", "n3", func([]string) error { return nil })

@@ -49,7 +49,7 @@ func TestAbsentOwnerFindsMessagesOfInterimOwner(t *testing.T) {
 					owner.registry.isLost.Store(true)
 					dialer.cut(nodes[1])
 				}
-				owner.wantPayloads(t, key, "12")
+				owner.wantPayloads(t, key, "1", "2")
 			})
 		})
 	}

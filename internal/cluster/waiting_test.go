@@ -59,7 +59,7 @@ func TestWaitingPushesKeepTheirOrder(t *testing.T) {
 					}
 				}
 				var results []<-chan []message.Result
-				want := ""
+				var want []string
 				for i := range 300 {
 					if i == 100 && ending == "the keys move" {
 						nodes[2].registry.remove()
@@ -70,7 +70,8 @@ func TestWaitingPushesKeepTheirOrder(t *testing.T) {
 					for _, key := range keys {
 						batch = append(batch, storedPush(key, fmt.Sprint(i, " "), ""))
 					}
-					results, want = append(results, nodes[0].startPush(batch...)), want+fmt.Sprint(i, " ")
+					results = append(results, nodes[0].startPush(batch...))
+					want = append(want, fmt.Sprint(i, " "))
 					time.Sleep(7 * time.Millisecond)
 				}
 				for i, result := range results {
@@ -81,7 +82,7 @@ func TestWaitingPushesKeepTheirOrder(t *testing.T) {
 					}
 				}
 				for _, key := range keys {
-					nodes[1].wantPayloads(t, key, want)
+					nodes[1].wantPayloads(t, key, want...)
 				}
 			})
 		})
@@ -96,7 +97,7 @@ func TestWaitingPushFailsInTimeAndDelaysNoOtherKey(t *testing.T) {
 		began := time.Now()
 		result := nodes[0].startPush(storedPush(keys[2], "waits", ""), storedPush(keys[1], "1", ""))
 		nodes[0].push(t, keys[1], "2", time.Hour)
-		nodes[1].wantPayloads(t, keys[1], "12")
+		nodes[1].wantPayloads(t, keys[1], "1", "2")
 		if time.Since(began) > time.Second {
 			t.Errorf("pushes to another key took %v", time.Since(began))
 		}
@@ -186,7 +187,7 @@ func TestOnlyIdempotentPushesAreRepeated(t *testing.T) {
 				if err := (<-held)[0].Err; err != nil {
 					t.Errorf("a push after a missed heartbeat returned %v", err)
 				}
-				nodes[1].wantPayloads(t, key, "123")
+				nodes[1].wantPayloads(t, key, "1", "2", "3")
 			})
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,18 +15,18 @@ import (
 
 func TestAdvertise(t *testing.T) {
 	t.Parallel()
-	for _, row := range []struct{ name, storeIP, ips, admin, want string }{
-		{"remote store", "10.0.0.1", "127.0.0.1 172.17.0.1 10.0.0.1", "[::]:6970", "[10.0.0.1:6970]"},
-		{"remote store over IPv6", "fd00::1", "", "[::]:6970", "[[fd00::1]:6970]"},
-		{"explicit address", "10.0.0.1", "", "192.168.0.1:7000", "[192.168.0.1:7000]"},
-		{"loopback beside another address", "10.0.0.1", "", "127.0.0.1:6970 0.0.0.0:7000", "[10.0.0.1:7000]"},
-		{"loopback with a remote store", "10.0.0.1", "", "127.0.0.1:6970", "set admin = :6970 and api_keys"},
-		{"everything on one machine", "127.0.0.1", "127.0.0.1 10.0.0.1", "127.0.0.1:6970", "[127.0.0.1:6970]"},
-		{"local pooler", "127.0.0.1", "127.0.0.1 fe80::1 fd00::1 10.0.0.1", "[::]:6970", "[10.0.0.1:6970]"},
-		{"Unix socket", "", "::1 fe80::1 fd00::1", "[::]:6970", "[[fd00::1]:6970]"},
-		{"no network", "127.0.0.1", "127.0.0.1", "[::]:6970", "[127.0.0.1:6970]"},
-		{"two networks", "127.0.0.1", "10.0.0.1 172.17.0.1", "[::]:6970", "advertise_admin = HOST:PORT, with one of the addresses [10.0.0.1 172.17.0.1]"},
-		{"unknown interfaces", "127.0.0.1", "", "[::]:6970", "set advertise_admin"},
+	for _, row := range []struct{ name, storeIP, ips, admin, want, wantErr string }{
+		{"remote store", "10.0.0.1", "127.0.0.1 172.17.0.1 10.0.0.1", "[::]:6970", "10.0.0.1:6970", ""},
+		{"remote store over IPv6", "fd00::1", "", "[::]:6970", "[fd00::1]:6970", ""},
+		{"explicit address", "10.0.0.1", "", "192.168.0.1:7000", "192.168.0.1:7000", ""},
+		{"loopback beside another address", "10.0.0.1", "", "127.0.0.1:6970 0.0.0.0:7000", "10.0.0.1:7000", ""},
+		{"loopback with a remote store", "10.0.0.1", "", "127.0.0.1:6970", "", "set admin = :6970 and api_keys"},
+		{"everything on one machine", "127.0.0.1", "127.0.0.1 10.0.0.1", "127.0.0.1:6970", "127.0.0.1:6970", ""},
+		{"local pooler", "127.0.0.1", "127.0.0.1 fe80::1 fd00::1 10.0.0.1", "[::]:6970", "10.0.0.1:6970", ""},
+		{"Unix socket", "", "::1 fe80::1 fd00::1", "[::]:6970", "[fd00::1]:6970", ""},
+		{"no network", "127.0.0.1", "127.0.0.1", "[::]:6970", "127.0.0.1:6970", ""},
+		{"two networks", "127.0.0.1", "10.0.0.1 172.17.0.1", "[::]:6970", "", "advertise_admin = HOST:PORT, with one of the addresses [10.0.0.1 172.17.0.1]"},
+		{"unknown interfaces", "127.0.0.1", "", "[::]:6970", "", "set advertise_admin"},
 	} {
 		var m instore.Machine
 		m.StoreIP, _ = netip.ParseAddr(row.storeIP)
@@ -36,8 +37,13 @@ func TestAdvertise(t *testing.T) {
 		for addr := range strings.FieldsSeq(row.admin) {
 			admin = append(admin, netip.MustParseAddrPort(addr))
 		}
-		if got := fmt.Sprint(m.Advertise(admin)); !strings.Contains(got, row.want) {
-			t.Errorf("%s: Advertise(%v) = %s, want %s", row.name, admin, got, row.want)
+
+		got, err := m.Advertise(admin)
+		if want := strings.Fields(row.want); !slices.Equal(got, want) {
+			t.Errorf("%s: Advertise(%v) = %q, want %q", row.name, admin, got, want)
+		}
+		if (err != nil) != (row.wantErr != "") || !strings.Contains(fmt.Sprint(err), row.wantErr) {
+			t.Errorf("%s: Advertise(%v) has the error %v, want %q", row.name, admin, err, row.wantErr)
 		}
 	}
 }
@@ -49,6 +55,7 @@ func TestCheckAddresses(t *testing.T) {
 		{"one machine", "127.0.0.1:6970", "127.0.0.1:7970", "a", ""},
 		{"loopback on two machines", "127.0.0.1:6970", "127.0.0.1:6970", "b", "works only within a machine"},
 		{"loopback on the first machine", "localhost:6970", "10.0.0.2:6970", "b", "works only within a machine"},
+		{"loopback on the second machine", "10.0.0.1:6970", "127.0.0.1:6970", "b", "works only within a machine"},
 		{"one address", "10.0.0.1:6970", "10.0.0.1:6970", "b", "has the same address"},
 	} {
 		t.Run(row.name, func(t *testing.T) {

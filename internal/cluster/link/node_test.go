@@ -27,7 +27,7 @@ type fakeKeys struct {
 	mu           sync.Mutex
 	remoteCounts map[string]int
 	readStored   []string
-	revoked      []string
+	revoked      []revocation
 	fed          []string               // the commands passed to FeedClient
 	beforeFollow func(key string) error // if not nil, called at the start of SubscribeNode
 	afterFollow  func()                 // if not nil, called at the end of SubscribeNode
@@ -100,10 +100,16 @@ func (k *fakeKeys) ReadStored(keys []string) {
 	k.readStored = append(k.readStored, keys...)
 }
 
+// revocation holds the arguments of a call of Revoked.
+type revocation struct {
+	key  string
+	tags []uint64
+}
+
 func (k *fakeKeys) Revoked(key string, tags []uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.revoked = append(k.revoked, fmt.Sprint(key, tags))
+	k.revoked = append(k.revoked, revocation{key, tags})
 }
 
 func (k *fakeKeys) LocalSubscribers(key string) int { return k.Subscribers(key) }

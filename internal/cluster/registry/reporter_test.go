@@ -1,6 +1,7 @@
 package registry_test
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -9,33 +10,28 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// testReporter is a Reporter with a session timeout of 10 s. lastReport holds the last report as
-// a list of node names, in which ! marks this process.
+// testReporter is a Reporter with a session timeout of 10 s.
 type testReporter struct {
 	registry.Reporter
-	t          *testing.T
-	start      time.Time
-	lastReport string
+	t       *testing.T
+	start   time.Time
+	reports [][]cluster.Node
 }
 
 func newTestReporter(t *testing.T) *testReporter {
-	v := &testReporter{t: t, start: time.Unix(1_000_000, 0), lastReport: "nothing"}
+	v := &testReporter{t: t, start: time.Unix(1_000_000, 0)}
 	v.GracePeriod = 10 * time.Second
-	v.OnChange = func(nodes []cluster.Node) {
-		v.lastReport = formatNodes(nodes)
-		if v.lastReport == "" {
-			v.lastReport = "no nodes"
-		}
-	}
+	v.OnChange = func(nodes []cluster.Node) { v.reports = append(v.reports, nodes) }
 	return v
 }
 
-func formatNodes(nodes []cluster.Node) string {
-	var all []string
-	for _, n := range nodes {
-		all = append(all, n.Name+map[bool]string{true: "!"}[n.Self])
+// nodesNamed returns a node for each word of names, in which ! marks this process.
+func nodesNamed(names string) (nodes []cluster.Node) {
+	for name := range strings.FieldsSeq(names) {
+		bare, isSelf := strings.CutSuffix(name, "!")
+		nodes = append(nodes, cluster.Node{Name: bare, Self: isSelf})
 	}
-	return strings.Join(all, " ")
+	return nodes
 }
 
 func (v *testReporter) at(second float64) time.Time {
@@ -47,27 +43,30 @@ func (v *testReporter) at(second float64) time.Time {
 // returns the delay given by the last argument, in seconds.
 func (v *testReporter) wantUpdate(second float64, names, want string, wantDelay float64) {
 	v.t.Helper()
-	v.lastReport = "nothing"
-	var nodes []cluster.Node
-	for n := range strings.FieldsSeq(names) {
-		bare, self := strings.CutSuffix(n, "!")
-		nodes = append(nodes, cluster.Node{Name: bare, Self: self})
+	var wantReports [][]cluster.Node
+	if want != "nothing" {
+		wantReports = append(wantReports, nodesNamed(want))
 	}
-	wait := v.Update(v.at(second), nodes)
-	if v.lastReport != want || wait != time.Duration(wantDelay*float64(time.Second)) {
-		v.t.Errorf("Update(%q) after %v s reported %q, again after %v; want %q, again after %v s", names, second, v.lastReport, wait, want, wantDelay)
+
+	v.reports = nil
+	delay := v.Update(v.at(second), nodesNamed(names))
+	if !reflect.DeepEqual(v.reports, wantReports) {
+		v.t.Errorf("Update(%q) after %v s reported %v, want %v", names, second, v.reports, wantReports)
+	}
+	if delay.Seconds() != wantDelay {
+		v.t.Errorf("Update(%q) after %v s = %v, want %v s", names, second, delay, wantDelay)
 	}
 }
 
 func TestOnlyChangesAreReported(t *testing.T) {
 	t.Parallel()
 	v := newTestReporter(t)
-	v.wantUpdate(0, "", "no nodes", 0)
+	v.wantUpdate(0, "", "", 0)
 	v.wantUpdate(1, "", "nothing", 0)
 	v.wantUpdate(2, "b a!", "a! b", 0)
 	v.wantUpdate(3, "a! b", "nothing", 0)
 	v.wantUpdate(4, "a b", "a b", 0)
-	v.wantUpdate(5, "", "no nodes", 0)
+	v.wantUpdate(5, "", "", 0)
 }
 
 func TestNodesAreKeptForGracePeriodAfterOutage(t *testing.T) {

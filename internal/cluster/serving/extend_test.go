@@ -14,6 +14,7 @@ func TestOnlyAHeldLeaseIsExtended(t *testing.T) {
 		l.ends.Store(int64(time.Second))
 
 		l.extend(int64(3 * time.Second))
+		l.extend(int64(time.Second)) // An earlier end changes nothing.
 		time.Sleep(2 * time.Second)
 		if !l.IsHeld() {
 			t.Error("a lease that was extended in time has ended")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,8 +46,8 @@ func open(t *testing.T, setting string, self cluster.Node) (*static.Registry, <-
 	return r, reports
 }
 
-func names(nodes []cluster.Node) string {
-	var all []string
+// names returns the names of the nodes, in which ! marks this process.
+func names(nodes []cluster.Node) (all []string) {
 	for _, n := range nodes {
 		name := n.Name
 		if n.Self {
@@ -54,7 +55,7 @@ func names(nodes []cluster.Node) string {
 		}
 		all = append(all, name)
 	}
-	return strings.Join(all, " ")
+	return all
 }
 
 func TestReportsNodesMarkedAlive(t *testing.T) {
@@ -80,7 +81,7 @@ func TestReportsNodesMarkedAlive(t *testing.T) {
 		step.do()
 		got := names(<-reports)
 		// If a step makes two changes, the first may be reported separately.
-		for ; got != step.want; got = names(<-reports) {
+		for ; !slices.Equal(got, strings.Fields(step.want)); got = names(<-reports) {
 			t.Logf("%s: reported %q first", step.what, got)
 		}
 	}
@@ -113,7 +114,7 @@ func TestUnchangedNodesAreNotReportedAgain(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 0))
 	r, reports := open(t, "static:a=h:1,b=h:2,c=h:3", cluster.Node{Name: "a"})
-	last := fmt.Sprint(<-reports)
+	last := <-reports
 	for range 200 {
 		name := []string{"b", "c"}[random.IntN(2)]
 		if random.IntN(2) == 0 {
@@ -123,11 +124,10 @@ func TestUnchangedNodesAreNotReportedAgain(t *testing.T) {
 		}
 		select {
 		case nodes := <-reports:
-			if now := fmt.Sprint(nodes); now == last {
-				t.Fatalf("reported %s twice in a row", now)
-			} else {
-				last = now
+			if cmp.Equal(nodes, last) {
+				t.Fatalf("reported %v twice in a row", nodes)
 			}
+			last = nodes
 		default:
 		}
 	}
@@ -161,12 +161,12 @@ func TestListedNodesAreSorted(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 20 {
-		names := ""
+		var got []string
 		for _, n := range r.ListedNodes() {
-			names += n.Name
+			got = append(got, n.Name)
 		}
-		if names != "acde" {
-			t.Fatalf("ListedNodes = %s, want acde", names)
+		if want := []string{"a", "c", "d", "e"}; !cmp.Equal(got, want) {
+			t.Fatalf("ListedNodes = %q, want %q", got, want)
 		}
 	}
 }

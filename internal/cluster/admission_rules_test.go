@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+
+	"gopush/internal/cluster/link"
+)
+
+// unusedList is a StaticRegistry whose methods are never called.
+type unusedList struct{ StaticRegistry }
+
+func TestHowLongJoiningNodeWaitsForVotes(t *testing.T) {
+	t.Parallel()
+	silent, absent := vote{status: voteSilent}, vote{status: voteAbsent}
+	accept, owner := vote{status: voteAccept}, vote{status: voteAccept, joined: true}
+	for _, row := range []struct {
+		name                 string
+		others               []vote
+		isStatic, onlyJoined bool
+		want                 int
+	}{
+		{name: "nobody answers", others: []vote{silent}, want: isolatedBeats},
+		{name: "nobody in the list answers", others: []vote{silent}, isStatic: true, want: silentBeats},
+		{name: "most are silent", others: []vote{silent, silent, owner}, want: silentBeats},
+		{name: "some are silent", others: []vote{silent, owner}, want: startTogetherBeats},
+		{name: "only owners are asked", onlyJoined: true, want: 0},
+		{name: "an owner accepts", others: []vote{owner, absent}, want: 0},
+		{name: "the whole list runs", others: []vote{accept}, isStatic: true, want: 0},
+		{name: "a listed node is absent", others: []vote{accept, absent}, isStatic: true, want: startTogetherBeats},
+		{name: "the list has no other node", isStatic: true, want: startTogetherBeats},
+		{name: "more nodes may register", others: []vote{accept}, want: startTogetherBeats},
+	} {
+		list := new(staticList)
+		if row.isStatic {
+			list.registry = unusedList{}
+		}
+		a := &admission{topology: &topology{list: list}}
+
+		got := 0
+		for !a.hasEnoughVotes(row.others, got, row.onlyJoined) {
+			got++
+		}
+		if got != row.want {
+			t.Errorf("%s: the node waits for %d beats, want %d", row.name, got, row.want)
+		}
+	}
+}
+
+func TestOwnerThatDoesNotAnswerExcludesNoVotes(t *testing.T) {
+	t.Parallel()
+	for status, want := range map[voteStatus]int{voteSilent: 2, voteAbsent: 2, voteAccept: 1} {
+		others := []vote{{joined: true, status: status}, {status: voteRefuse}}
+		if got := eligibleVotes(false, others); len(got) != want {
+			t.Errorf("eligibleVotes(%v) = %v, want %d votes", others, got, want)
+		}
+	}
+}
+
+func TestTieIsDecidedByLowestRefusingName(t *testing.T) {
+	t.Parallel()
+	refuse := func(name string) vote { return vote{name: name, status: voteRefuse, reason: errors.New(name)} }
+	others := []vote{refuse("n4"), {name: "n3", status: voteAccept}, refuse("n1")}
+	if got, want := decideAdmission("n2", false, others), others[0].reason; !errors.Is(got, want) {
+		t.Errorf("decideAdmission() = %v, want the first refusal, %v", got, want)
+	}
+}
+
+func TestChangeOfAdmissionIsLoggedAndReportedOnce(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	reports := 0
+	a := &admission{
+		localNode: &localNode{log: slog.New(slog.NewTextHandler(&log, nil))},
+		onChange:  func(context.Context, error) { reports++ },
+	}
+	for _, step := range []struct {
+		reason                       error
+		isLogged, hasFix, isReported bool
+	}{
+		{reason: nil},
+		{reason: link.ErrDiffers, isLogged: true, hasFix: true, isReported: true},
+		{reason: link.ErrDiffers},
+		{reason: ErrCutOff, isLogged: true},
+		{reason: ErrNotReached, isLogged: true, isReported: true},
+		{reason: fmt.Errorf("%w: node n2", ErrNotReached), isLogged: true},
+		{reason: nil, isReported: true},
+	} {
+		log.Reset()
+		before := reports
+		a.setAdmissionError(t.Context(), step.reason)
+
+		if got := log.Len() > 0; got != step.isLogged {
+			t.Errorf("the reason %q is logged: %t, want %t", step.reason, got, step.isLogged)
+		}
+		if got := strings.Contains(log.String(), "fix="); got != step.hasFix {
+			t.Errorf("the reason %q comes with a fix: %t, want %t", step.reason, got, step.hasFix)
+		}
+		if got := reports > before; got != step.isReported {
+			t.Errorf("the reason %q is reported: %t, want %t", step.reason, got, step.isReported)
+		}
+	}
+}
+
+func TestNodeRoutesOnlyWithCurrentRing(t *testing.T) {
+	t.Parallel()
+	self, other := Node{Name: "n1", Weight: 1, Self: true}, Node{Name: "n2", Weight: 1}
+	owning := newView([]Node{self}, []Node{self}, nil, nil)
+	forwarding := &view{ring: owning.ring}
+	for _, row := range []struct {
+		name       string
+		view       *view
+		registered []Node
+		want       bool
+	}{
+		{"it owns keys", owning, []Node{self}, true},
+		{"others own keys", forwarding, []Node{other}, true},
+		{"it is about to own keys", forwarding, []Node{self, other}, false},
+		{"nobody owns keys", new(view), nil, false},
+	} {
+		var top topology
+		top.view.Store(row.view)
+		top.registered.Store(&row.registered)
+		if got := top.canRoute(); got != row.want {
+			t.Errorf("%s: canRoute() = %t, want %t", row.name, got, row.want)
+		}
+	}
+}

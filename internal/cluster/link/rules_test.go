@@ -1,0 +1,206 @@
+package link
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"gopush/internal/message"
+	"gopush/internal/wire/resp"
+)
+
+func newUnconnected(cfg Config) *dialledConn {
+	return newDialledConn(newLink(&Links{cfg: cfg}, "n2"), nil, "")
+}
+
+// The calls 0 and 2 have timed out, and call 1 waits for two results.
+func TestResultsMustContinueTheirCall(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, frame string
+		wantErr     error
+		wantResults int
+	}{
+		{"all results", "1 0 7 1 0 8 1 0", nil, 2},
+		{"the first result", "1 0 7 1 0", nil, 0},
+		{"a call that has left the queue", "0 0 7 1 0", nil, 0},
+		{"a call that has ended behind another one", "2 5 7 1 0", nil, 0},
+		{"a call that was never made", "3 0 7 1 0", errMalformed, 0},
+		{"a skipped result", "1 1 7 1 0", errMalformed, 0},
+		{"too many results", "1 0 7 1 0 8 1 0 9 1 0", errMalformed, 0},
+		{"an incomplete result", "1 0 7 1 0 8", errMalformed, 0},
+		{"an invalid call number", "x 0 7 1 0", errMalformed, 0},
+		{"an invalid ID", "1 0 x 1 0", errMalformed, 0},
+	} {
+		d := newUnconnected(Config{})
+		var results []message.Result
+		for range 3 {
+			d.calls.add(call{pushes: 2, done: func(r []message.Result) { results = r }})
+		}
+		d.calls.remove(d.calls.at(0))
+		d.calls.remove(d.calls.at(2))
+
+		if err := d.handleResults(bytes.Fields([]byte(row.frame))); !errors.Is(err, row.wantErr) {
+			t.Errorf("%s: handleResults() = %v, want %v", row.name, err, row.wantErr)
+		}
+		if len(results) != row.wantResults {
+			t.Errorf("%s: the caller got %v, want %d results", row.name, results, row.wantResults)
+		}
+	}
+}
+
+func TestCapacityOfLink(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name                    string
+		waiting, unwritten, add int
+		want                    error
+	}{
+		{"there is room", 60, 200, 40, nil},
+		{"too much waits for results", 60, 0, 41, message.ErrUnavailable},
+		{"too much waits to be written", 0, 201, 1, message.ErrUnavailable},
+		{"a large call on an idle link", 0, 0, 1000, nil},
+	} {
+		d := newUnconnected(Config{MaxQueueBytes: 100})
+		d.calls.bytes = row.waiting
+		d.queue.size = row.unwritten
+		if err := d.checkCapacity(row.add); !errors.Is(err, row.want) {
+			t.Errorf("%s: checkCapacity() = %v, want %v", row.name, err, row.want)
+		}
+	}
+}
+
+func TestReadBufferFitsItsInput(t *testing.T) {
+	t.Parallel()
+	const largest = 4 * readBytes
+	for _, row := range []struct {
+		name                 string
+		size, unparsed, want int
+	}{
+		{"empty after a large frame", largest, 0, readBytes},
+		{"from the listener", 100, 10, readBytes},
+		{"mostly free", 2 * readBytes, 10, 2 * readBytes},
+		{"mostly used", readBytes, readBytes - 1, 2 * readBytes},
+		{"at the limit", largest, largest - 1, largest},
+	} {
+		in := input{limits: resp.Limits{MaxBytes: largest - readBytes}, buf: make([]byte, row.size), start: 1, end: 1 + row.unparsed}
+		want := bytes.Repeat([]byte("x"), row.unparsed)
+		copy(in.buf[in.start:], want)
+
+		in.growBuffer()
+		if len(in.buf) != row.want {
+			t.Errorf("%s: the buffer has %d bytes, want %d", row.name, len(in.buf), row.want)
+		}
+		if !bytes.Equal(in.buf[:in.end], want) {
+			t.Errorf("%s: the buffer does not begin with the unparsed bytes", row.name)
+		}
+	}
+}
+
+func TestWhenProcessSeemsToHaveEnded(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name      string
+		liveness  liveness
+		answering string
+		want      bool
+	}{
+		{"it has never joined", liveness{isRefused: true}, "a", false},
+		{"it answers", liveness{owner: "a"}, "a", false},
+		{"it refuses connections", liveness{owner: "a", isRefused: true}, "a", true},
+		{"another process answers", liveness{owner: "a"}, "b", true},
+	} {
+		l := &Link{liveness: row.liveness, hello: &Hello{Instance: row.answering}}
+		if _, got := l.Ended(); got != row.want {
+			t.Errorf("%s: Ended() = %t, want %t", row.name, got, row.want)
+		}
+	}
+}
+
+func TestAnswerFrameHasAtLeastOneValue(t *testing.T) {
+	t.Parallel()
+	large := string(make([]byte, maxAnswerBytes+1))
+	for _, row := range []struct {
+		name   string
+		values []string
+		want   int
+	}{
+		{"no values", nil, 0},
+		{"a large value first", []string{large, "a"}, 1},
+		{"a large value later", []string{"a", "b", large}, 2},
+		{"many values", make([]string, maxBatch+1), maxBatch},
+	} {
+		if got := countFitting(row.values); got != row.want {
+			t.Errorf("%s: countFitting() = %d, want %d", row.name, got, row.want)
+		}
+	}
+}
+
+func TestClosedLinkHasNoCapacity(t *testing.T) {
+	t.Parallel()
+	d := newUnconnected(Config{MaxQueueBytes: 100})
+	d.closed = errPeerClosed
+	if err := d.checkCapacity(1); !errors.Is(err, message.ErrUnreachable) {
+		t.Errorf("checkCapacity() = %v, want %v", err, message.ErrUnreachable)
+	}
+}
+
+type flushIgnorer struct{ Handler }
+
+func (flushIgnorer) Flush() {}
+
+// The calls 0 and 1 have been written, and call 1 has its results.
+func TestOnlyWrittenCallsHaveUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	d := newUnconnected(Config{Handler: flushIgnorer{}})
+	want := []error{ErrBroken, nil, message.ErrUnreachable}
+	got := make([]error, len(want))
+	for i := range want {
+		d.calls.add(call{pushes: 1, done: func(r []message.Result) { got[i] = r[0].Err }})
+	}
+	d.calls.written = 2
+	d.calls.remove(d.calls.at(1))
+
+	d.failAll(errPeerClosed)
+	for i := range want {
+		if !errors.Is(got[i], want[i]) {
+			t.Errorf("call %d ends with %v, want %v", i, got[i], want[i])
+		}
+	}
+}
+
+func TestFormOfPushIsOneByte(t *testing.T) {
+	t.Parallel()
+	for form, want := range map[string]bool{"-1": false, "255": true, "256": false, "18446744073709551617": false} {
+		if _, _, got := parsePush(bytes.Fields([]byte("key payload 0 " + form))); got != want {
+			t.Errorf("a push with the form %s is valid: %t, want %t", form, got, want)
+		}
+	}
+}
+
+func TestStoresAreComparedOnlyIfBothAreKnown(t *testing.T) {
+	t.Parallel()
+	for stores, want := range map[[2]string]error{{"a", "b"}: ErrDiffers, {"a", "a"}: nil, {"", "b"}: nil, {"a", ""}: nil} {
+		if err := CompareSettings(Hello{Store: stores[0]}, Hello{Store: stores[1]}); !errors.Is(err, want) {
+			t.Errorf("with the stores %q, CompareSettings() = %v, want %v", stores, err, want)
+		}
+	}
+}
+
+func TestEachMissedBeatIsCountedOnce(t *testing.T) {
+	t.Parallel()
+	for timeouts, want := range map[int]bool{0: false, 1: false, checksPerBeat: true, checksPerBeat + 1: false} {
+		in := input{timeouts: timeouts}
+		if _, got := in.missedBeats(); got != want {
+			t.Errorf("timeout %d is a missed beat: %t, want %t", timeouts, got, want)
+		}
+	}
+}
+
+func TestWriteHasAtLeastOneChunk(t *testing.T) {
+	t.Parallel()
+	batch := []chunk{{bytes: make([]byte, writeBytes+1)}, {bytes: make([]byte, 1)}}
+	if n, _ := nextWrite(batch); n != 1 {
+		t.Errorf("nextWrite() = %d chunks, want 1", n)
+	}
+}

@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/cluster/link"
+)
+
+var errLost = errors.New("lost")
+
+// surroundings is a node without keys or goroutines, with real links in chosen states. Tests use it
+// to ask for single decisions.
+type surroundings struct {
+	*Cluster
+	hosts sync.Map // the *link.Links at each address
+
+	registry  stubRegistry
+	processes stubProcesses
+}
+
+type stubRegistry struct {
+	Registry
+	err error
+}
+
+func (r *stubRegistry) Healthy() error { return r.err }
+
+type stubProcesses struct {
+	Processes
+	err     error
+	writers []Process
+}
+
+func (p *stubProcesses) Err() error                      { return p.err }
+func (p *stubProcesses) Active() []Process               { return p.writers }
+func (p *stubProcesses) ActiveSince(time.Time) []Process { return p.writers }
+
+// idlePeer ignores the events of its links, and says that every node is reachable and was dropped.
+type idlePeer struct {
+	link.Keys
+	link.Handler
+}
+
+func (idlePeer) Up(*link.Link, link.Hello)                        {}
+func (idlePeer) Down(string, error)                               {}
+func (idlePeer) ReadStored([]string)                              {}
+func (idlePeer) Missed(string, int)                               {}
+func (idlePeer) CheckReachable(context.Context, link.Hello) error { return nil }
+func (idlePeer) Attach(channel.Sink) channel.SinkID               { return 0 }
+
+func (idlePeer) Inquire(context.Context, string, string) ([]string, error) { return answerYesIf(true) }
+
+type (
+	idleKeys    struct{ idlePeer }
+	idleHandler struct{ idlePeer }
+)
+
+func (idleKeys) Flush(channel.SinkSet) {}
+func (idleHandler) Flush()             {}
+
+// among calls test in simulated time, with one peer for each word of names. The name of a peer is
+// also its instance and its address, and says what the peer does:
+//
+//	owner          owns keys, and is linked
+//	starting       owns no keys, and is linked
+//	ended, ended2  owned keys, and has crashed a second ago
+//	absent         has never run
+//	mute           cannot be dialled
+//	dialling       owns keys, and cannot be dialled, but has dialled this node
+//	wrong-owner    owns keys, and has another secret
+//	wrong-starting owns no keys, and has another secret
+//	wrong-excluded is kept out of the cluster, and has another secret
+func among(t *testing.T, names string, test func(t *testing.T, s *surroundings)) {
+	synctest.Test(t, func(t *testing.T) {
+		s, self := new(surroundings), link.Hello{Name: "self", Instance: "self"}
+		s.Cluster = New(Config{Registry: &s.registry, Processes: &s.processes, Self: func() link.Hello { return self }})
+		s.links, _ = s.start(t, self)
+
+		var nodes []Node
+		var crashes []func()
+		for name := range strings.FieldsSeq(names) {
+			nodes = append(nodes, Node{Name: name, Weight: 1, Admin: []string{name}})
+			if name == "absent" || name == "mute" {
+				continue
+			}
+			isExcluded := name == "wrong-excluded"
+			joined := !isExcluded && !strings.HasSuffix(name, "starting")
+			links, kill := s.start(t, link.Hello{Name: name, Instance: name, Joined: joined, Excluded: isExcluded})
+			if name == "dialling" {
+				links.SetPeers([]link.Peer{{Name: "self", Addrs: []string{"self"}}})
+			}
+			if strings.HasPrefix(name, "ended") {
+				crashes = append(crashes, kill)
+			}
+		}
+		s.registered.Store(&nodes)
+		s.dialPeers()
+		s.view.Store(newView(nodes, nodes, nil, s.links))
+
+		time.Sleep(time.Second)
+		for _, kill := range crashes {
+			kill()
+		}
+		time.Sleep(time.Second)
+		test(t, s)
+	})
+}
+
+func (s *surroundings) start(t *testing.T, h link.Hello) (links *link.Links, kill func()) {
+	secret := "right"
+	if strings.HasPrefix(h.Name, "wrong") {
+		secret = "wrong"
+	}
+	links = link.New(link.Config{
+		Keys: idleKeys{}, Handler: idleHandler{}, Secret: []byte(secret), Dial: s.dial,
+		Self: func() link.Hello { return h },
+	})
+	s.hosts.Store(h.Name, links)
+
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { links.Run(ctx) })
+	kill = func() {
+		s.hosts.Delete(h.Name)
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(kill)
+	return links, kill
+}
+
+func (s *surroundings) dial(_ context.Context, addr string) (net.Conn, error) {
+	if addr == "mute" || addr == "dialling" {
+		return nil, errLost
+	}
+	links, ok := s.hosts.Load(addr)
+	if !ok {
+		return nil, syscall.ECONNREFUSED
+	}
+	client, server := net.Pipe()
+	links.(*link.Links).Accept(server, nil)
+	return client, nil
+}

@@ -1,0 +1,28 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+)
+
+func TestUnregisteredNodeCountsWhileItIsLinked(t *testing.T) {
+	t.Parallel()
+	among(t, "absent dialling mute owner", func(t *testing.T, s *surroundings) {
+		registered := []Node{{Name: "absent"}}
+		s.view.Store(newView(registered, registered, nil, s.links))
+		if got, want := s.Peers().Others(), []string{"absent", "dialling", "owner"}; !slices.Equal(got, want) {
+			t.Errorf("Others() = %q, want %q", got, want)
+		}
+	})
+}
+
+func TestAskReachesTheNamedNodeOrAll(t *testing.T) {
+	t.Parallel()
+	among(t, "absent mute", func(t *testing.T, s *surroundings) {
+		for node, want := range map[string][]string{"": {"absent", "mute"}, "mute": {"mute"}} {
+			if missing := s.Peers().Ask(t.Context(), node, "topic", "", nil); !slices.Equal(missing, want) {
+				t.Errorf("Ask(%q) misses %q, want %q", node, missing, want)
+			}
+		}
+	})
+}

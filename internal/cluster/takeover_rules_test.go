@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+)
+
+func TestWhenProcessIsSuspected(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, peer string
+		change     func(*surroundings)
+		want       bool
+	}{
+		{"it has ended", "ended", func(*surroundings) {}, true},
+		{"it runs", "owner", func(*surroundings) {}, false},
+		{"it was suspected before", "ended", func(s *surroundings) { s.takeovers.record(Node{Name: "ended"}, "ended") }, false},
+		{"this node is cut off", "ended", func(s *surroundings) { s.processes.err = errLost }, false},
+		{"a comet is registered", "ended", func(s *surroundings) { s.view.Store(&view{nodes: []Node{{Legacy: true}}}) }, false},
+	} {
+		among(t, row.peer, func(t *testing.T, s *surroundings) {
+			row.change(s)
+			if _, got := s.takeovers.suspects(s.links.To(row.peer)); got != row.want {
+				t.Errorf("%s: suspects() = %t, want %t", row.name, got, row.want)
+			}
+		})
+	}
+}
+
+func TestWhenThisNodeMayBeTheIsolatedOne(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, peers, writer string
+		wait                time.Duration
+		want                bool
+	}{
+		{"it has just lost all peers", "ended ended2", "", 0, true},
+		{"it has lost its only peer", "ended", "", 0, false},
+		{"it still has a link", "ended owner", "", 0, false},
+		{"the peer has stopped writing", "ended ended2", "ended2", time.Minute, false},
+		{"the peer still writes", "ended ended2", "ended", time.Minute, true},
+	} {
+		among(t, row.peers, func(t *testing.T, s *surroundings) {
+			s.processes.writers = []Process{{Instance: row.writer}}
+			time.Sleep(row.wait)
+			if got := s.takeovers.mayBeIsolated(s.links.To("ended"), "ended"); got != row.want {
+				t.Errorf("%s: mayBeIsolated() = %t, want %t", row.name, got, row.want)
+			}
+		})
+	}
+}
+
+func TestWhenTakeoverEnds(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, peer, oldAddr string
+		leaseErr            error
+		writer              Process
+		age                 time.Duration
+		want                bool
+	}{
+		{name: "nothing has changed", peer: "absent", age: time.Minute},
+		{name: "the registry has removed it", peer: "", want: true},
+		{name: "it has another address", peer: "absent", oldAddr: "2", want: true},
+		{name: "a successor has joined", peer: "owner", want: true},
+		{name: "this node is cut off", peer: "absent", leaseErr: errLost, want: true},
+		{name: "it still writes", peer: "absent", writer: Process{Instance: "crashed"}, want: true},
+		{name: "an unreachable successor starts", peer: "mute", writer: Process{Name: "mute"}},
+		{name: "an unreachable successor may have joined", peer: "mute", writer: Process{Name: "mute"}, age: time.Minute, want: true},
+		{name: "a linked successor has not joined", peer: "starting", writer: Process{Name: "starting"}, age: time.Minute},
+	} {
+		among(t, row.peer, func(t *testing.T, s *surroundings) {
+			s.processes.err = row.leaseErr
+			s.processes.writers = []Process{row.writer}
+			node := Node{Name: row.peer, Admin: []string{row.peer + row.oldAddr}}
+			s.takeovers.crashes[row.peer] = crash{node: node, instance: "crashed", at: time.Now().Add(-row.age), isCurrent: true}
+
+			s.takeovers.review()
+			if got := len(s.takeovers.current()) == 0; got != row.want {
+				t.Errorf("%s: the takeover has ended: %t, want %t", row.name, got, row.want)
+			}
+		})
+	}
+}
