@@ -12,7 +12,8 @@ import (
 // without waiting. That list counts as complete as long as this process holds its lease, because a
 // newer process opens a link to this one, through which the cluster learns of it.
 func (l *Lease) Others(ctx context.Context) (others []cluster.Process, isComplete bool) {
-	isComplete = l.storeErr.Load() == nil && l.read(context.WithoutCancel(ctx)) == nil || l.IsHeld()
+	isCurrent := l.refreshUnlessFailing(ctx)
+	isComplete = isCurrent || l.IsHeld()
 	return l.others.all(), isComplete
 }
 
@@ -36,15 +37,21 @@ func (l *Lease) watch(ctx context.Context) error {
 	}
 	var wg sync.WaitGroup
 	for id, e := range l.others.age(l.interval) {
-		wg.Go(func() {
-			// If the store fails, a later call drops the record.
-			if !l.mayBeExtended(ctx, id, e) && l.drop(ctx, id, e.record, recordLifetime) == nil {
-				l.cfg.Log.Info("an unresponsive node is now assumed to have no clients", "node", e.Process.Name)
-			}
-		})
+		wg.Go(func() { l.dropUnlessExtended(ctx, id, e) })
 	}
 	wg.Wait()
 	return nil
+}
+
+// dropUnlessExtended drops the record of a silent process, unless that process may still serve.
+func (l *Lease) dropUnlessExtended(ctx context.Context, id string, silent entry) {
+	if l.mayBeExtended(ctx, id, silent) {
+		return
+	}
+	if err := l.drop(ctx, id, silent.record, recordLifetime); err != nil {
+		return // A later renewal drops the record.
+	}
+	l.cfg.Log.Info("an unresponsive node is now assumed to have no clients", "node", silent.Process.Name)
 }
 
 // read brings l.others up to date with the store. Concurrent calls share a read, so that many
@@ -53,9 +60,13 @@ func (l *Lease) read(ctx context.Context) error {
 	called := time.Now()
 	l.reading.Lock()
 	defer l.reading.Unlock()
-	if l.readAt.After(called) || l.readErr != nil && l.failedAt.After(called) {
+
+	hasNewerRead := l.readAt.After(called)
+	hasFailedMeanwhile := l.readErr != nil && l.failedAt.After(called)
+	if hasNewerRead || hasFailedMeanwhile {
 		return l.readErr
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	l.readAt = time.Now()
@@ -66,6 +77,7 @@ func (l *Lease) read(ctx context.Context) error {
 	return l.readErr
 }
 
+// readRecords reads the store once, and applies the records. The caller must hold l.reading.
 func (l *Lease) readRecords(ctx context.Context) error {
 	own := *l.id.Load()
 	list, err := l.cfg.Store.ListLeases(ctx)
@@ -73,27 +85,32 @@ func (l *Lease) readRecords(ctx context.Context) error {
 		return err
 	}
 	records := parseRecords(list.Leases)
+
+	// A process may have started between FindRunning and the first read.
 	if l.lastRead.IsZero() && l.firstRecords != nil {
 		l.noteRunning(records)
 	}
-	if records[own].Ended && own == *l.id.Load() {
-		l.ends.Store(0) // Another process has dropped the record.
+
+	// Another process may have dropped the record, unless this one has ended it during the read.
+	isStillOwn := own == *l.id.Load()
+	if records[own].Ended && isStillOwn {
+		l.ends.Store(0)
 	}
+
 	for id, r := range records {
-		isReplaced := l.lastRead.IsZero() && r.Place == l.cfg.Place && id != l.foundRunning
 		switch {
 		case r.Process.Instance == l.cfg.Self.Instance:
 			delete(records, id)
-		// Either this process has just bound the sockets of that one, which must have crashed, or the
-		// store has returned to an older state.
-		case !r.Ended && (isReplaced || l.others.hasEnded(id, r)):
+		case l.isLeftOver(id, r):
 			if err := l.drop(ctx, id, r, endedLifetime); err != nil {
 				return err
 			}
 			delete(records, id)
 		}
 	}
-	l.compareRules(l.others.update(records, l.lastRead))
+
+	written := l.others.update(records, l.lastRead)
+	l.compareRules(written)
 	l.lastRead = l.readAt
 	if l.cfg.OnCount != nil {
 		l.cfg.OnCount(len(l.others.all()) + 1)
@@ -101,15 +118,38 @@ func (l *Lease) readRecords(ctx context.Context) error {
 	return nil
 }
 
+// isLeftOver reports whether the process of r has ended, although r does not say so. The caller
+// must hold l.reading.
+func (l *Lease) isLeftOver(id string, r record) bool {
+	if r.Ended {
+		return false
+	}
+
+	// This process has just bound the sockets of that one, which must have crashed.
+	isReplaced := l.lastRead.IsZero() && r.Place == l.cfg.Place && id != l.foundRunning
+	// The store has returned to an older state.
+	isRestored := l.others.hasEnded(id, r)
+	return isReplaced || isRestored
+}
+
 // HasOtherRules reports whether another process has recorded rules that differ from the result of
 // Config.Rules. It does not block.
 func (l *Lease) HasOtherRules() bool {
 	own := l.rules()
-	return len(l.others.processes(func(e *entry) bool { return e.Rules != own })) > 0
+	return l.others.contains(func(e *entry) bool { return e.Rules != own })
 }
 
 // Refresh reads the records of the other processes.
 func (l *Lease) Refresh(ctx context.Context) error { return l.read(context.WithoutCancel(ctx)) }
+
+// refreshUnlessFailing calls Refresh, unless the last renewal has failed. It reports whether it has
+// read the records.
+func (l *Lease) refreshUnlessFailing(ctx context.Context) bool {
+	if l.storeErr.Load() != nil {
+		return false
+	}
+	return l.Refresh(ctx) == nil
+}
 
 func (l *Lease) rules() string {
 	if l.cfg.Rules == nil {

@@ -2,7 +2,6 @@ package serving
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"syscall"
 	"time"
@@ -16,8 +15,8 @@ import (
 const Topic = "serving-lease"
 
 // Answer tells another process for how long this one will keep the record whose ID is the query.
-// The answer is empty if this process does not know the record. Answer is a
-// cluster.InquiryHandler.
+// The answer is empty if this process does not know the record. If the record is this process's
+// own, the question ends its lease. Answer is a cluster.InquiryHandler.
 func (l *Lease) Answer(_ context.Context, id string) ([]string, error) {
 	if id == *l.id.Load() {
 		l.ends.Store(0) // The asking process has the store, and wants to drop this one's record.
@@ -37,7 +36,9 @@ func (l *Lease) Answer(_ context.Context, id string) ([]string, error) {
 func (l *Lease) extendDuringOutages(ctx context.Context) {
 	for sleep.For(ctx, l.interval/2) == nil {
 		asked := l.now()
-		if left := time.Duration(l.ends.Load() - asked); left > 0 && left < l.cfg.Timeout-2*l.interval {
+		left := time.Duration(l.ends.Load() - asked)
+		isOverdue := left < l.cfg.Timeout-2*l.interval
+		if left > 0 && isOverdue {
 			l.extend(asked + int64(l.askForTime(ctx)))
 		}
 	}
@@ -52,23 +53,43 @@ func (l *Lease) peers() []cluster.Process {
 	return l.others.all()
 }
 
+// A vote is what another process says about the record of a lease.
+type vote struct {
+	process cluster.Process
+	verdict verdict
+	keepFor time.Duration // how long the process will keep the record; 0 unless the verdict is keeps
+}
+
+type verdict uint8
+
+const (
+	keeps             verdict = iota // the process keeps the record, and so extends the lease
+	drops                            // it does not know the record, or its time is up
+	noAnswer                         // it may be frozen, cut off or dead
+	refusesConnection                // it has ended, or a firewall is in the way
+)
+
 // askForTime returns the shortest time for which the other processes will keep this one's record.
-// It returns 0 unless the processes that answer, together with this one, are a majority. A refused
-// connection does not prove that a process has ended, because a firewall may have refused it.
+// It returns 0 unless the processes that answer, together with this one, are a majority.
 func (l *Lease) askForTime(ctx context.Context) time.Duration {
 	if l.yields.Load() {
 		return 0
 	}
-	times, errs := l.askAll(ctx, l.peers(), *l.id.Load())
-	shortest, answered, unreachable := l.cfg.Timeout, 1, 0
-	for i, err := range errs {
-		if err == nil {
-			shortest = min(shortest, times[i])
+
+	shortest := l.cfg.Timeout
+	answered, unreachable := 1, 0 // This process counts, too.
+	for _, v := range l.collectVotes(ctx, l.peers(), *l.id.Load()) {
+		switch v.verdict {
+		case keeps:
 			answered++
-		} else {
+			shortest = min(shortest, v.keepFor)
+		case drops:
+			return 0
+		case noAnswer, refusesConnection:
 			unreachable++
 		}
 	}
+
 	if answered <= unreachable {
 		return 0
 	}
@@ -82,58 +103,101 @@ const maxMinorityWait = 10 * time.Minute
 // mayBeExtended reports whether a silent process may still have the majority that extends its lease.
 // It asks that process, too, which ends the lease if the question arrives.
 func (l *Lease) mayBeExtended(ctx context.Context, id string, silent entry) bool {
-	// A process whose sockets this one holds has ended.
-	if silent.Yields || silent.silence > silent.Timeout+maxMinorityWait || silent.Place == l.cfg.Place {
+	// It has promised not to extend its lease.
+	if silent.Yields {
 		return false
 	}
-	others := l.others.all()
-	times, errs := l.askAll(ctx, others, id)
-	extending, refusing := 0, 1
-	for i, err := range errs {
-		// Only for a process that has not been seen running is a refusal taken as a sign of its end.
-		hasEnded := silent.isInherited && sockerr.Is(err, syscall.ECONNREFUSED)
+	// It has ended, because this process holds its sockets.
+	if silent.Place == l.cfg.Place {
+		return false
+	}
+	// It has had all the time that it gets.
+	if silent.silence > silent.Timeout+maxMinorityWait {
+		return false
+	}
+	// It was already silent when this process started, and nobody can say that it has not crashed.
+	if silent.isInherited && l.cfg.Ask == nil {
+		return false
+	}
+
+	return mayHaveMajority(silent, l.collectVotes(ctx, l.others.all(), id))
+}
+
+// mayHaveMajority reports whether the votes leave room for a majority that extends the lease of a
+// silent process. In doubt, a process counts as a supporter.
+//
+//	Verdict                             | Of the silent process | Of another process
+//	keeps, noAnswer                     | a supporter           | a supporter
+//	drops                               | the lease has ended   | an opponent
+//	refusesConnection                   | a supporter           | a supporter
+//	refusesConnection, record inherited | the lease has ended   | not counted
+//
+// The process of an inherited record has never been seen running, and has most likely crashed. Only
+// then does a refused connection count as the end of a process, and not as a firewall.
+func mayHaveMajority(silent entry, votes []vote) bool {
+	supporters, opponents := 0, 1 // This process wants to drop the record.
+	for _, v := range votes {
+		isFromSilent := v.process.Instance == silent.Process.Instance
+		hasEnded := v.verdict == refusesConnection && silent.isInherited
 		switch {
-		case err != nil && !hasEnded || err == nil && times[i] >= 0:
-			extending++
-		case others[i].Instance == silent.Process.Instance:
-			return false
-		case err == nil:
-			refusing++
+		case v.verdict == drops:
+			if isFromSilent {
+				return false
+			}
+			opponents++
+		case hasEnded:
+			if isFromSilent {
+				return false
+			}
+		default:
+			supporters++
 		}
 	}
-	// A process that was already silent when this one started has most likely crashed.
-	if silent.isInherited {
-		return l.cfg.Ask != nil && extending > refusing
-	}
+
 	// The silent process may ask processes that this one does not know, or the other way round.
-	difference := silent.Peers - len(others)
-	return extending+max(difference, -difference) > refusing
+	if !silent.isInherited {
+		knownToOnlyOne := max(silent.Peers, len(votes)) - min(silent.Peers, len(votes))
+		supporters += knownToOnlyOne
+	}
+	return supporters > opponents
 }
 
-// askAll calls ask concurrently for the given processes.
-func (l *Lease) askAll(ctx context.Context, others []cluster.Process, id string) ([]time.Duration, []error) {
+// collectVotes asks the given processes concurrently about the record with the given ID.
+func (l *Lease) collectVotes(ctx context.Context, others []cluster.Process, id string) []vote {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	times, errs := make([]time.Duration, len(others)), make([]error, len(others))
+
+	votes := make([]vote, len(others))
 	var wg sync.WaitGroup
 	for i, p := range others {
-		wg.Go(func() { times[i], errs[i] = l.ask(ctx, p, id) })
+		wg.Go(func() { votes[i] = l.requestVote(ctx, p, id) })
 	}
 	wg.Wait()
-	return times, errs
+	return votes
 }
 
-var errNoCluster = errors.New("there are no links to other nodes")
-
-// ask returns the time for which p will keep the record with the given ID. The time is negative if
-// p no longer extends that lease.
-func (l *Lease) ask(ctx context.Context, p cluster.Process, id string) (time.Duration, error) {
+// requestVote asks p about the record with the given ID. See Lease.Answer for the other side.
+func (l *Lease) requestVote(ctx context.Context, p cluster.Process, id string) vote {
 	if l.cfg.Ask == nil {
-		return 0, errNoCluster
+		return vote{process: p, verdict: noAnswer}
 	}
-	texts, err := l.cfg.Ask(ctx, p, id)
-	if err != nil || len(texts) == 0 {
-		return -1, err
+
+	answer, err := l.cfg.Ask(ctx, p, id)
+	switch {
+	case sockerr.Is(err, syscall.ECONNREFUSED):
+		return vote{process: p, verdict: refusesConnection}
+	case err != nil:
+		return vote{process: p, verdict: noAnswer}
+	case len(answer) == 0:
+		return vote{process: p, verdict: drops}
 	}
-	return time.ParseDuration(texts[0])
+
+	remaining, err := time.ParseDuration(answer[0])
+	switch {
+	case err != nil:
+		return vote{process: p, verdict: noAnswer}
+	case remaining < 0:
+		return vote{process: p, verdict: drops}
+	}
+	return vote{process: p, verdict: keeps, keepFor: remaining}
 }

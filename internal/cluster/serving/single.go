@@ -18,7 +18,9 @@ import (
 func (l *Lease) FindRunning(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	for deadline := time.Now().Add(l.interval * 3 / 2); ; {
+
+	deadline := time.Now().Add(l.interval * 3 / 2) // A running process writes within this time.
+	for {
 		list, err := l.cfg.Store.ListLeases(ctx)
 		if err != nil {
 			// Another process cannot be ruled out, so AwaitNotice has to wait for it.
@@ -33,11 +35,17 @@ func (l *Lease) FindRunning(ctx context.Context) {
 		l.noteRunning(records)
 
 		isSettled := l.IsOverlapping() || len(l.firstRecords) == 0 || time.Now().After(deadline)
-		if isSettled || sleep.For(ctx, l.interval/8) != nil {
+		if isSettled {
+			return
+		}
+		if sleep.For(ctx, l.pollInterval()) != nil {
 			return
 		}
 	}
 }
+
+// pollInterval returns the pause between two reads while a starting process waits for the others.
+func (l *Lease) pollInterval() time.Duration { return l.interval / 8 }
 
 // noteRunning begins an overlap if another process has written one of the records since FindRunning
 // first read them.
@@ -55,28 +63,54 @@ func (l *Lease) noteRunning(records map[string]record) {
 // It waits for at most one lease. It does not wait if no other process has shown a sign of life,
 // because that would prolong the outage after each crash.
 func (l *Lease) AwaitNotice(ctx context.Context) bool {
-	// A process reads the records before each write. So its second write from now on follows a read
-	// that has found this process.
-	counters, unaware := map[string]uint64{}, map[string]bool{}
-	isUnaware := func(e *entry) bool {
-		id := e.Process.Instance
-		if _, ok := counters[id]; !ok {
-			counters[id], unaware[id] = e.Counter, true
+	deadline := time.Now().Add(l.cfg.Timeout)
+	noticed := notices{firstCounter: map[string]uint64{}, unaware: map[string]bool{}}
+	for {
+		isCurrent := l.refreshUnlessFailing(ctx)
+		if isCurrent {
+			listed := l.others.snapshot()
+			noticed.update(listed)
+			if !slices.ContainsFunc(listed, noticed.isUnaware) {
+				return len(noticed.unaware) == 0 // A process whose record was dropped may still be running.
+			}
 		}
-		if e.Started == 0 || e.Counter >= counters[id]+2 {
-			delete(unaware, id)
+
+		hasTime := time.Until(deadline) >= l.pollInterval()
+		if !l.IsOverlapping() || !hasTime {
+			return false
 		}
-		return unaware[id]
-	}
-	for deadline := time.Now().Add(l.cfg.Timeout); ; {
-		if l.storeErr.Load() == nil && l.Refresh(ctx) == nil && len(l.others.processes(isUnaware)) == 0 {
-			return len(unaware) == 0 // A process whose record was dropped may still be running.
-		}
-		if !l.IsOverlapping() || time.Until(deadline) < l.interval/8 || sleep.For(ctx, l.interval/8) != nil {
+		if sleep.For(ctx, l.pollInterval()) != nil {
 			return false
 		}
 	}
 }
+
+// notices tracks which processes have yet to read the record of this one. A process reads the
+// records before each write. So its second write from now on follows a read that has found this
+// process. Both maps are indexed by instance.
+type notices struct {
+	firstCounter map[string]uint64
+	unaware      map[string]bool
+}
+
+// update applies the current records of the other processes.
+func (n notices) update(listed []record) {
+	for _, r := range listed {
+		instance := r.Process.Instance
+		if _, isKnown := n.firstCounter[instance]; !isKnown {
+			n.firstCounter[instance] = r.Counter
+			n.unaware[instance] = true
+		}
+
+		isInCluster := r.Started == 0
+		hasWrittenTwice := r.Counter >= n.firstCounter[instance]+2
+		if isInCluster || hasWrittenTwice {
+			delete(n.unaware, instance)
+		}
+	}
+}
+
+func (n notices) isUnaware(r record) bool { return n.unaware[r.Process.Instance] }
 
 // IsOverlapping reports whether another process may be using the store. That is so from the read
 // that finds a sign of such a process until EndOverlap succeeds. It takes no lock.
@@ -112,7 +146,8 @@ func (l *Lease) Overlapping() (names []string) {
 
 // mustYield returns the value of record.Yields. It reports whether another process is running.
 func (l *Lease) mustYield() bool {
-	return l.IsOverlapping() && len(l.others.processes(func(e *entry) bool { return !e.wasInactive })) > 0
+	isRunning := func(e *entry) bool { return !e.wasInactive }
+	return l.IsOverlapping() && l.others.contains(isRunning)
 }
 
 // WasShared reports whether another process is known to have used the store at about the time t.
@@ -127,5 +162,5 @@ func (l *Lease) WasShared(t time.Time) bool {
 // newer even if a clock is wrong.
 func (l *Lease) HasSuccessor() bool {
 	isSuccessor := func(e *entry) bool { return e.Started > l.origin.UnixNano() && !e.wasInactive }
-	return len(l.others.processes(isSuccessor)) > 0
+	return l.others.contains(isSuccessor)
 }

@@ -48,22 +48,34 @@ func (e *entry) isActive() bool { return e.silence < e.Timeout/2 }
 func (w *watchlist) update(records map[string]record, lastRead time.Time) (written []record) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
+	isFirstRead := lastRead.IsZero()
 	for id, r := range records {
-		hasChanged := false
-		if known := w.entries[id]; r.Ended {
-			hasChanged = w.ended[id].at.IsZero()
+		isNew := w.isNewLocked(id, r)
+		if r.Ended {
 			w.endLocked(id, r)
-		} else if known == nil || known.Counter != r.Counter {
-			hasChanged = true
-			w.entries[id] = &entry{record: r, isInherited: lastRead.IsZero(), writtenAfter: lastRead}
+		} else if isNew {
+			w.entries[id] = &entry{record: r, isInherited: isFirstRead, writtenAfter: lastRead}
 		}
-		if hasChanged && !lastRead.IsZero() {
+
+		// The first read does not show when a record was written.
+		if isNew && !isFirstRead {
 			w.seen.add(time.Now())
 			w.isOverlapping.Store(true)
 			written = append(written, r)
 		}
 	}
 	return written
+}
+
+// isNewLocked reports whether r shows a renewal or an end that is not known yet.
+func (w *watchlist) isNewLocked(id string, r record) bool {
+	if r.Ended {
+		_, isKnown := w.ended[id]
+		return !isKnown
+	}
+	known := w.entries[id]
+	return known == nil || known.Counter != r.Counter
 }
 
 // notePredecessor records that another process has been running up to now.
@@ -84,8 +96,12 @@ func (w *watchlist) age(d time.Duration) map[string]entry {
 	silent := map[string]entry{}
 	for id, e := range w.entries {
 		e.silence += d
-		e.wasInactive = e.wasInactive || !e.isActive()
-		if e.silence-d >= e.Timeout {
+		if !e.isActive() {
+			e.wasInactive = true
+		}
+
+		certainSilence := e.silence - d
+		if certainSilence >= e.Timeout {
 			silent[id] = *e
 		}
 	}
@@ -142,6 +158,19 @@ func (w *watchlist) processes(selects func(*entry) bool) (all []cluster.Process)
 			seen[e.Process.Instance] = true
 			all = append(all, e.Process)
 		}
+	}
+	return all
+}
+
+// contains reports whether the function "selects" returns true for any record.
+func (w *watchlist) contains(selects func(*entry) bool) bool { return len(w.processes(selects)) > 0 }
+
+// snapshot returns all records in the list.
+func (w *watchlist) snapshot() (all []record) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, e := range w.entries {
+		all = append(all, e.record)
 	}
 	return all
 }
