@@ -31,6 +31,12 @@ func (g *followerSet) follows(ch *channel.Channel) bool {
 	return g.name == ch.Key() && g.pattern == ch.IsPattern()
 }
 
+func (g *followerSet) target() followTarget { return followTarget{g.name, g.pattern} }
+
+// isBuffering reports whether a request to follow is in progress, for which messages must be kept.
+func (g *followerSet) isBuffering() bool { return g.work != nil && g.work.pendingLink != nil }
+
+// find returns the position of a link among the members, or -1.
 func (g *followerSet) find(link int) int {
 	for i := range g.members {
 		if int(g.members[i].link) == link {
@@ -137,13 +143,13 @@ func (w *setWork) buffer(m *message.Message, maxBytes int) {
 // startBuffering starts to buffer emitted messages for the given link, whose request for messages
 // is being processed.
 func (w *setWork) startBuffering(a *acceptedConn) {
-	w.pendingLink, w.buffered, w.bytes, w.lost = a, nil, 0, false
+	*w = setWork{queue: w.queue, pendingLink: a}
 }
 
 // stopBuffering stops buffering messages. It returns the messages emitted since the call to
 // startBuffering, and reports whether any were lost.
 func (w *setWork) stopBuffering() (buffered []*message.Message, lost bool) {
 	buffered, lost = w.buffered, w.lost
-	w.pendingLink, w.buffered, w.bytes, w.lost = nil, nil, 0, false
+	*w = setWork{queue: w.queue}
 	return slices.Clip(buffered), lost
 }

@@ -49,22 +49,28 @@ func (s *sink) dispatch(f followTarget, o op) {
 	s.mu.Lock()
 	ref, g := s.find(f)
 	if g == nil {
-		if o.kind != opFollow || o.link.closed || f.name == "" {
+		needsSet := o.kind == opFollow && !o.link.closed && f.name != ""
+		if !needsSet {
 			s.mu.Unlock()
 			s.refuseEmptyKey(f, o)
 			return
 		}
 		ref, g = s.newSet(f)
 	}
-	if g.work != nil || o.kind == opFollow {
+
+	isBusy := g.work != nil
+	mayBlock := o.kind == opFollow
+	if isBusy || mayBlock {
 		s.submit(ref, g, o)
 		s.mu.Unlock()
 		s.jobs.waitForSpace()
 		return
 	}
-	g.work = new(setWork)
+
+	g.work = new(setWork) // Other operations now wait in its queue.
 	s.mu.Unlock()
 	s.perform(context.Background(), ref, g, o)
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(g.work.queue) > 0 {
@@ -85,9 +91,9 @@ func (s *sink) refuseEmptyKey(f followTarget, o op) {
 
 func (s *sink) refsFor(f followTarget) map[string]uint32 {
 	if f.pattern {
-		return s.names[1]
+		return s.byPattern
 	}
-	return s.names[0]
+	return s.byKey
 }
 
 func (s *sink) find(f followTarget) (uint32, *followerSet) {
@@ -149,7 +155,7 @@ func (s *sink) runQueuedOps(ctx context.Context, ref uint32) {
 func (s *sink) markIdle(ref uint32, g *followerSet) {
 	g.work = nil
 	if len(g.members) == 0 {
-		delete(s.refsFor(followTarget{g.name, g.pattern}), g.name)
+		delete(s.refsFor(g.target()), g.name)
 		s.sets.release(ref)
 	}
 }
@@ -173,9 +179,10 @@ func (s *sink) perform(ctx context.Context, ref uint32, g *followerSet, o op) {
 // follow handles a peer's request for the messages of a key or pattern. It subscribes to the
 // channel, and adds the peer's link to the follower set.
 func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
-	f := followTarget{g.name, g.pattern}
+	f := g.target()
 	s.mu.Lock()
-	closed, isMember := o.link.closed, g.find(o.link.index) >= 0
+	closed := o.link.closed
+	wasMember := g.find(o.link.index) >= 0
 	g.work.startBuffering(o.link)
 	if len(g.members) == 0 {
 		// While no link is in the follower set, the sink is not subscribed to the key's channel.
@@ -198,7 +205,10 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 		o.link.replyToFollow(f, 0, err)
 		return
 	}
-	if !s.completeFollow(g, o.link, ch, lastEmitted, isMember) || isMember {
+
+	// Each member holds exactly one subscription.
+	isMember := s.completeFollow(g, o.link, ch, lastEmitted, wasMember)
+	if wasMember || !isMember {
 		s.unsubscribe(ch)
 	}
 }
@@ -232,36 +242,38 @@ func (s *sink) unsubscribe(ch *channel.Channel) {
 
 // completeFollow completes a peer's request for the messages of a key or pattern. It adds the link
 // to the follower set, confirms the request, and then sends the messages that were emitted while
-// the request was processed. If isMember is true, the link was already a member, and completeFollow
+// the request was processed. If wasMember is true, the link was already a member, and completeFollow
 // only confirms the request.
 //
 // completeFollow reports whether the link is now a member. It returns false if the link has broken,
 // or if messages were dropped meanwhile and the peer must repeat the request.
-func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Channel, lastEmitted int64, isMember bool) bool {
+func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Channel, lastEmitted int64, wasMember bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	buffered, lost := g.work.stopBuffering()
-	if a.closed || isMember && g.find(a.index) < 0 {
+	wasDropped := wasMember && g.find(a.index) < 0
+	if a.closed || wasDropped {
 		return false
 	}
+
 	g.channel = ch
 	if lost {
 		s.links.Stats.Dropped.Add(1)
-		a.queueDropNotice(followTarget{g.name, g.pattern})
+		a.queueDropNotice(g.target())
 		return false
 	}
-	a.replyToFollow(followTarget{g.name, g.pattern}, lastEmitted, nil)
-	if isMember {
+	a.replyToFollow(g.target(), lastEmitted, nil)
+	if wasMember {
 		// The link was already in the follower set, so it has received the buffered messages
 		// directly from sink.Post.
 		return true
 	}
+
 	g.members = append(g.members, member{link: uint32(a.index)})
-	at := &g.members[len(g.members)-1]
 	for _, m := range buffered {
 		if g.pattern || m.ID > lastEmitted {
 			s.frame = appendMessage(s.frame[:0], g, m)
-			s.writeTo(s.byIndex[at.link], m)
+			s.writeTo(a, m)
 		}
 	}
 	return true

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"math"
 	"time"
 
 	"gopush/internal/message"
@@ -17,7 +18,9 @@ func (a *acceptedConn) handlePush(args [][]byte) error {
 	p.Meta = a.nextMeta.take()
 	p.WakeAfter, a.nextWake = a.nextWake, 0
 	p.Priority, a.nextPriority = a.nextPriority, message.Normal
-	if more || a.call != nil {
+
+	isOneOfSeveral := more || a.call != nil
+	if isOneOfSeveral {
 		a.call = append(a.call, p)
 		a.callBytes += p.Size() + pushOverheadBytes
 		if a.callBytes > 2*a.links.cfg.MaxQueueBytes {
@@ -27,6 +30,7 @@ func (a *acceptedConn) handlePush(args [][]byte) error {
 			return nil
 		}
 	}
+
 	c := &forwardedCall{link: a, number: a.calls, pushes: a.call}
 	if c.pushes == nil {
 		c.single[0] = p
@@ -70,7 +74,7 @@ func (c *forwardedCall) sendResults(results []message.Result) {
 	q.mu.Lock()
 	for from := 0; from < len(results); from += maxBatch {
 		batch := results[from:min(from+maxBatch, len(results))]
-		b := resp.AppendPush(q.reserve(frameBytes+len(batch)*(60+bulkBytes)), 3+3*len(batch))
+		b := resp.AppendPush(q.reserve(frameBytes+len(batch)*(wordsPerResult*maxDigits+bulkBytes)), 3+wordsPerResult*len(batch))
 		b = append(b, "$8\r\nreceipts\r\n"...)
 		b = appendInt(b, int64(c.number))
 		b = appendInt(b, int64(from))
@@ -114,23 +118,32 @@ func appendResult(b []byte, r *message.Result) []byte {
 //
 //	KEY PAYLOAD [EXPIRE [FORM [GID [MORE [IDEM [FIRST [LAST [KEEP [MINMID]]]]]]]]]
 func parsePush(args [][]byte) (p message.Push, more, ok bool) {
-	if len(args) < 2 || len(args) > 11 {
+	if len(args) < 2 || len(args) > 2+numOptions {
 		return p, false, false
 	}
-	p.Key, p.Payload = string(args[0]), append([]byte(nil), args[1]...)
-	var v [9]int64
+	p.Key = string(args[0])
+	p.Payload = append([]byte(nil), args[1]...)
+
+	var numbers [numOptions]int64
 	for i, word := range args[2:] {
-		if i == 4 {
+		if i == optionIdemKey {
 			// the copy is nil if the idempotency key is empty
 			p.IdemKey = append([]byte(nil), word...)
 			continue
 		}
-		v[i], ok = parseNumber(word)
+		numbers[i], ok = parseNumber(word)
 		if !ok {
 			return p, false, false
 		}
 	}
-	p.Expire, p.Form, p.GID = time.Duration(v[0]), message.Form(v[1]), int(v[2])
-	p.IDs, p.Trim = message.IDRange{First: v[5], Last: v[6]}, message.Trim{Keep: int(v[7]), MinID: v[8]}
-	return p, v[3] != 0, v[0] >= 0 && v[1]>>8 == 0
+
+	p.Expire = time.Duration(numbers[optionExpire])
+	p.Form = message.Form(numbers[optionForm])
+	p.GID = int(numbers[optionGID])
+	p.IDs = message.IDRange{First: numbers[optionFirstID], Last: numbers[optionLastID]}
+	p.Trim = message.Trim{Keep: int(numbers[optionKeep]), MinID: numbers[optionMinID]}
+	more = numbers[optionMore] != 0
+
+	isFormOneByte := numbers[optionForm] >= 0 && numbers[optionForm] <= math.MaxUint8
+	return p, more, p.Expire >= 0 && isFormOneByte
 }

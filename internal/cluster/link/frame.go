@@ -19,6 +19,7 @@ const (
 
 	maxBatch   = 1024 // maximum number of list items in one frame; longer lists are split
 	frameBytes = 64   // approximate size of a frame without its variable elements
+	maxDigits  = 20   // length of the longest int64 in decimal, with its sign
 	bulkBytes  = 16   // maximum overhead of a RESP bulk string, in bytes
 )
 
@@ -53,18 +54,20 @@ func appendInt(dst []byte, v int64) []byte {
 	if 0 <= v && v < 10 {
 		return append(dst, '$', '1', '\r', '\n', byte('0'+v), '\r', '\n')
 	}
-	var digits [20]byte
+	var digits [maxDigits]byte
 	return resp.AppendBulk(dst, strconv.AppendInt(digits[:0], v, 10))
 }
 
 // parseNumber parses a decimal number as appendInt writes it. Leading zeros are allowed.
 func parseNumber(b []byte) (v int64, ok bool) {
-	if len(b) == 0 || len(b) > 18 {
+	const safeDigits = 18 // So many digits cannot overflow.
+	if len(b) == 0 || len(b) > safeDigits {
 		v, err := strconv.ParseInt(string(b), 10, 64)
 		return v, err == nil
 	}
-	digits := b
-	if b[0] == '-' {
+
+	digits, isNegative := b, b[0] == '-'
+	if isNegative {
 		digits = b[1:]
 	}
 	for _, c := range digits {
@@ -73,7 +76,7 @@ func parseNumber(b []byte) (v int64, ok bool) {
 		}
 		v = v*10 + int64(c-'0')
 	}
-	if len(digits) < len(b) {
+	if isNegative {
 		v = -v
 	}
 	return v, len(digits) > 0

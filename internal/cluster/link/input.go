@@ -99,19 +99,25 @@ func (in *input) fill() error {
 
 // missedBeats returns the number of heartbeat intervals without input, and reports whether the last
 // read increased that number.
-func (in *input) missedBeats() (n int, more bool) {
-	return in.timeouts / checksPerBeat, in.timeouts > 0 && in.timeouts%checksPerBeat == 0
+func (in *input) missedBeats() (n int, hasIncreased bool) {
+	n = in.timeouts / checksPerBeat
+	hasIncreased = in.timeouts > 0 && in.timeouts%checksPerBeat == 0
+	return n, hasIncreased
 }
 
 // growBuffer moves the unparsed bytes to the start of the buffer, and resizes the buffer if needed.
 func (in *input) growBuffer() {
 	left, limit := in.end-in.start, in.limits.MaxBytes+readBytes
+	canShrink := left == 0 && len(in.buf) != readBytes
+	isTooSmall := len(in.buf) < minRead
+	isMostlyFull := left > len(in.buf)/2
+
 	switch {
-	case left == 0 && len(in.buf) != readBytes || len(in.buf) < minRead:
+	case canShrink || isTooSmall:
 		fresh := make([]byte, max(readBytes, 2*left))
 		copy(fresh, in.buf[in.start:in.end])
 		in.buf = fresh
-	case left > len(in.buf)/2 && len(in.buf) < limit:
+	case isMostlyFull && len(in.buf) < limit:
 		bigger := make([]byte, min(2*len(in.buf), limit))
 		copy(bigger, in.buf[in.start:in.end])
 		in.buf = bigger

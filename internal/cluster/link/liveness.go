@@ -36,7 +36,11 @@ func (l *Link) Ended() (instance string, hasEnded bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	owner := l.liveness.owner
-	return owner, owner != "" && (l.liveness.isRefused || l.hello.Instance != owner)
+	if owner == "" {
+		return "", false
+	}
+	isReplaced := l.hello.Instance != owner
+	return owner, l.liveness.isRefused || isReplaced
 }
 
 // DownFor returns how long the link has been down, or 0 if it is up.
@@ -67,7 +71,9 @@ func (l *Link) CloseIfSilent(ctx context.Context) {
 func (l *Link) recordBreak(addr string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.err, l.liveness.resetAddr, l.liveness.downSince = err, addr, time.Now()
+	l.err = err
+	l.liveness.downSince = time.Now()
+	l.liveness.resetAddr = addr
 	if errors.Is(err, errSilent) {
 		l.liveness.resetAddr = ""
 	}

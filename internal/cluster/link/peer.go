@@ -112,10 +112,13 @@ func (l *Link) setAddrs(addrs []string) {
 	if !changed {
 		return
 	}
-	if d := l.current.Load(); d != nil && !slices.Contains(addrs, d.addr) {
-		d.close(errAddrsChanged)
-	} else if d != nil {
-		d.cancelClose()
+
+	if d := l.current.Load(); d != nil {
+		if slices.Contains(addrs, d.addr) {
+			d.cancelClose()
+		} else {
+			d.close(errAddrsChanged)
+		}
 	}
 	sleep.Signal(l.changed)
 }
@@ -130,9 +133,9 @@ func (l *Link) remove() {
 	sleep.Signal(l.changed)
 }
 
-// currentAddrs returns the peer's addresses and reports whether the node is still a peer. It drains
+// takeAddrs returns the peer's addresses and reports whether the node is still a peer. It drains
 // l.changed, so that the channel signals only later changes.
-func (l *Link) currentAddrs() ([]string, bool) {
+func (l *Link) takeAddrs() ([]string, bool) {
 	select {
 	case <-l.changed:
 	default:
@@ -146,7 +149,8 @@ func (l *Link) currentAddrs() ([]string, bool) {
 func (l *Link) setHello(h Hello) (hasJoined bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.hello, l.liveness.isRefused = &h, false
+	l.hello = &h
+	l.liveness.isRefused = false
 	if h.Joined {
 		l.liveness.owner = h.Instance
 	}
@@ -165,10 +169,13 @@ func (l *Link) run(ctx context.Context) {
 	counter := missCounter{link: l, ticker: time.NewTicker(l.links.cfg.Beat)}
 	defer counter.ticker.Stop()
 	for retries := 0; ctx.Err() == nil; {
-		addrs, wanted := l.currentAddrs()
-		if !wanted && l.links.stopFormerPeer(l) {
-			return
+		addrs, wanted := l.takeAddrs()
+		if !wanted {
+			if hasStopped := l.links.stopFormerPeer(l); hasStopped {
+				return
+			}
 		}
+
 		d, h, err := l.connect(ctx, addrs, &counter)
 		if err == nil {
 			counter.misses = l.serve(ctx, d, h)
@@ -177,9 +184,10 @@ func (l *Link) run(ctx context.Context) {
 		} else {
 			l.recordDialError(ctx, err)
 		}
+
 		pause := pace.Jitter(pace.Backoff(minRedialDelay, maxRedialDelay, retries))
 		retries++
-		if counter.wait(ctx, pause) {
+		if hasChanged := counter.wait(ctx, pause); hasChanged {
 			retries = 0
 		}
 	}
@@ -284,7 +292,9 @@ func (l *Link) dial(ctx context.Context, addr string) (r dialResult) {
 			break
 		}
 	}
-	if r.err != nil && r.dialled != nil {
+
+	hasConnected := r.dialled != nil
+	if hasConnected && r.err != nil {
 		l.links.Stats.Refused[refusalReason(r.err)].Add(1)
 	}
 	return r
@@ -352,12 +362,15 @@ func (l *Link) serve(ctx context.Context, d *dialledConn, h wireHello) (misses i
 	d.setPeer(h)
 	l.current.Store(d)
 	ls.everLinked.Store(true)
-	if addrs, wanted := l.currentAddrs(); !wanted || !slices.Contains(addrs, d.addr) {
+
+	// The peer may have been removed or moved during the handshake.
+	if addrs, wanted := l.takeAddrs(); !wanted || !slices.Contains(addrs, d.addr) {
 		l.current.Store(nil)
 		d.in.conn.Close()
 		d.failAll(errAddrsChanged)
 		return 0
 	}
+
 	ls.Stats.Dialled.Add(1)
 	l.setErr(nil)
 	d.requestProof() // the secrets may have changed since the handshake
@@ -365,7 +378,9 @@ func (l *Link) serve(ctx context.Context, d *dialledConn, h wireHello) (misses i
 		l.send("HELLO", text)
 	}
 	ls.cfg.Handler.Up(l, h.Hello)
+
 	err := d.run(ctx, d.readLoop)
+
 	l.peerLeft = d.peerLeft
 	if l.peerLeft && !errors.Is(err, ErrStopped) {
 		err = ErrLeft

@@ -161,38 +161,25 @@ func (q *queue) close() {
 // empty. If the channel "tick" fires twice while the queue is empty, take queues the heartbeat
 // frame "beat".
 func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
-	quiet := false
 	q.mu.Lock()
-	for {
+	defer q.mu.Unlock()
+
+	for ticks := 0; ; {
 		if q.beforeTake != nil {
 			q.beforeTake()
 		}
 		if q.size > 0 || q.closing {
 			break
 		}
-		q.asleep = true
-		q.mu.Unlock()
-		ticked := false
-		select {
-		case <-q.wake:
-		case <-tick:
-			ticked = true
+
+		if hasTicked := q.sleep(tick); hasTicked {
+			ticks++
 		}
-		q.mu.Lock()
-		// If q.asleep is false after a tick, another goroutine has cleared it in unlockAndWake, and
-		// has sent or will send a signal on q.wake. Receive that signal now, so that it is not left
-		// in the channel.
-		if ticked && !q.asleep {
-			q.mu.Unlock()
-			<-q.wake
-			q.mu.Lock()
-		}
-		q.asleep = false
-		if ticked && quiet {
+		if ticks == idleTicks {
 			q.commit(append(q.reserve(len(beat)), beat...))
 		}
-		quiet = quiet || ticked
 	}
+
 	q.sealTail()
 	dst = append(dst, q.full...)
 	clear(q.full)
@@ -200,8 +187,34 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 	if cap(q.full) > maxSpareChunks {
 		q.full = nil
 	}
-	q.mu.Unlock()
 	return dst
+}
+
+// idleTicks is the number of ticks after which an idle writer sends a heartbeat.
+const idleTicks = 2
+
+// sleep waits until the writer is woken or tick fires. The caller must hold mu, which is released
+// during the wait.
+func (q *queue) sleep(tick <-chan time.Time) (hasTicked bool) {
+	q.asleep = true
+	q.mu.Unlock()
+	select {
+	case <-q.wake:
+	case <-tick:
+		hasTicked = true
+	}
+	q.mu.Lock()
+
+	// If q.asleep is false after a tick, another goroutine has cleared it in unlockAndWake, and has
+	// sent or will send a signal on q.wake. Receive that signal now, so that it is not left in the
+	// channel.
+	if hasTicked && !q.asleep {
+		q.mu.Unlock()
+		<-q.wake
+		q.mu.Lock()
+	}
+	q.asleep = false
+	return hasTicked
 }
 
 // maxSpareChunks limits the capacity of queue.full that is kept after a burst.
@@ -247,8 +260,11 @@ func (q *queue) writeLoop(conn net.Conn, beat time.Duration, frame []byte) error
 // nextWrite returns how many of the leading chunks to combine in one write, and their total size in
 // bytes. It always includes at least one chunk.
 func nextWrite(batch []chunk) (n, bytes int) {
-	for n < len(batch) && (n == 0 || bytes+len(batch[n].bytes) <= writeBytes) {
-		bytes += len(batch[n].bytes)
+	for _, c := range batch {
+		if n > 0 && bytes+len(c.bytes) > writeBytes {
+			break
+		}
+		bytes += len(c.bytes)
 		n++
 	}
 	return n, bytes

@@ -32,7 +32,7 @@ func (a *acceptedConn) handleRequest(name string, words []string) bool {
 }
 
 // requestHandler returns the function that answers a request, or nil if the command is not a valid
-// request.
+// request. The first word is the request's ID, and the package comment lists the others.
 func (a *acceptedConn) requestHandler(name string, words []string) func(context.Context) ([]string, error) {
 	keys := a.links.cfg.Keys
 	switch {
@@ -88,10 +88,11 @@ func (a *acceptedConn) sendAnswer(id string, f func(context.Context) ([]string, 
 		a.queue.send(pushFrame, "failed", id, encodeError(err))
 		return
 	}
-	more := "1"
+
+	const hasMore, isLast = "1", "0"
 	for n := countFitting(values); n < len(values); n = countFitting(values) {
-		a.queue.send(pushFrame, slices.Concat([]string{"answer", id, more}, values[:n])...)
+		a.queue.send(pushFrame, slices.Concat([]string{"answer", id, hasMore}, values[:n])...)
 		values = values[n:]
 	}
-	a.queue.send(pushFrame, slices.Concat([]string{"answer", id, "0"}, values)...)
+	a.queue.send(pushFrame, slices.Concat([]string{"answer", id, isLast}, values)...)
 }

@@ -80,7 +80,7 @@ func (d *dialledConn) send(name string, words []string) {
 		// A new subscriber count normally overwrites a queued count for the same key or pattern. A
 		// count that is set after this command would then reach the peer before the command. Forget
 		// the position of the queued count, so that the next count is appended instead.
-		delete(d.counts, countKey{name[0] == 'P', words[0]})
+		delete(d.counts, targetOf(name, words[0]))
 	}
 	d.queue.addWords(commandFrame, append([]string{name}, words...)...)
 	d.queue.unlockAndWake()
@@ -100,12 +100,6 @@ func (d *dialledConn) lockQueue() bool {
 	return false
 }
 
-// countKey identifies the key or pattern of a queued subscriber count.
-type countKey struct {
-	pattern bool
-	key     string
-}
-
 // countDigits is the number of digits of a subscriber count on the wire. It is fixed so that a
 // queued count can be overwritten in place.
 const countDigits = 10
@@ -122,14 +116,15 @@ func (d *dialledConn) sendCount(name, key string, n int) {
 		return
 	}
 	defer d.queue.unlockAndWake()
-	of := countKey{name[0] == 'P', key}
-	if at := d.counts[of]; at != nil {
+
+	target := targetOf(name, key)
+	if at := d.counts[target]; at != nil {
 		copy(at, digits)
 		return
 	}
 	d.queue.addWords(commandFrame, name, key, digits)
 	end := len(d.queue.tail.bytes) - len(crlf)
-	d.counts[of] = d.queue.tail.bytes[end-countDigits : end]
+	d.counts[target] = d.queue.tail.bytes[end-countDigits : end]
 }
 
 // pendingRequest is a request that waits for its answer.
@@ -177,7 +172,8 @@ func (d *dialledConn) startRequest(name string, words []string) (id string, a *p
 		return "", nil, d.link.unreachableError(d.closed)
 	}
 	d.lastRequestID++
-	id, a = strconv.FormatUint(d.lastRequestID, 10), &pendingRequest{done: make(chan struct{})}
+	id = strconv.FormatUint(d.lastRequestID, 10)
+	a = &pendingRequest{done: make(chan struct{})}
 	d.requests[id] = a
 	d.queue.addWords(commandFrame, append([]string{name, id}, words...)...)
 	return id, a, nil
@@ -198,7 +194,7 @@ func (d *dialledConn) handleAnswer(args [][]byte) bool {
 	for _, value := range args[2:] {
 		a.values = append(a.values, string(value))
 	}
-	if string(args[1]) == "0" {
+	if isLast := string(args[1]) == "0"; isLast {
 		delete(d.requests, string(args[0]))
 		a.finish(nil)
 	}
@@ -290,12 +286,14 @@ func (l *Link) Inquire(ctx context.Context, topic, query string) ([]string, erro
 const maxAnswerBytes = 256 << 10
 
 // countFitting returns how many of values fit into one answer frame. The first value always fits.
-func countFitting(values []string) (n int) {
-	for bytes := 0; n < min(len(values), maxBatch); n++ {
-		bytes += len(values[n])
-		if bytes > maxAnswerBytes && n > 0 {
-			break
+func countFitting(values []string) int {
+	values = values[:min(len(values), maxBatch)]
+	bytes := 0
+	for i, value := range values {
+		bytes += len(value)
+		if bytes > maxAnswerBytes {
+			return max(i, 1)
 		}
 	}
-	return n
+	return len(values)
 }
