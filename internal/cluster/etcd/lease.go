@@ -32,22 +32,25 @@ func (s *session) grantLease(ctx context.Context) error {
 // The etcd client's own keep-alive is not used, because it waits for one server as long as the
 // connection seems open. If the server's machine has died, that wait is longer than the session
 // timeout.
-func (s *session) renewLease(ctx context.Context) (err error) {
-	if s.lease == 0 || time.Since(s.renewed) < s.r.timeout.Get()/5 {
+func (s *session) renewLease(ctx context.Context) error {
+	isDue := time.Since(s.renewed) >= s.r.timeout.Get()/5
+	if s.lease == clientv3.NoLease || !isDue {
 		return nil
 	}
-	for range 2 {
-		var left int64
-		if left, err = s.renewOnce(ctx); err != nil {
-			continue
-		}
-		if left <= 0 {
-			s.handleLostLease()
-		}
-		s.renewed = time.Now()
-		return nil
+
+	secondsLeft, err := s.renewOnce(ctx)
+	if err != nil {
+		secondsLeft, err = s.renewOnce(ctx)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+
+	if secondsLeft <= 0 {
+		s.handleLostLease()
+	}
+	s.renewed = time.Now()
+	return nil
 }
 
 // handleLostLease records that this process's lease has ended. If it ended before its timeout, etcd

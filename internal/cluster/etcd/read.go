@@ -50,8 +50,9 @@ func (s *session) read(ctx context.Context) ([]entry, error) {
 func (s *session) nodes(keys []entry) (nodes []cluster.Node) {
 	for _, e := range keys {
 		name, _, found := strings.Cut(strings.TrimPrefix(e.key, s.r.root), "/")
-		serves := func(n cluster.Node) bool { return n.Name == name }
-		if !found || e.lease == 0 || registry.CheckName(name) != nil || slices.ContainsFunc(nodes, serves) {
+		isRegistration := found && e.lease != 0 && registry.CheckName(name) == nil
+		isStandby := slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Name == name })
+		if !isRegistration || isStandby {
 			continue
 		}
 		process, err := registry.Decode(name, e.value)

@@ -63,23 +63,16 @@ func (s *session) run(ctx context.Context) {
 // reconcile reads the etcd keys of all nodes, corrects this process's registration, and reports the
 // nodes. It returns the maximum delay until it must be called again.
 func (s *session) reconcile(ctx context.Context) time.Duration {
-	err := s.logIn(ctx)
-	if err == nil {
-		err = s.renewLease(ctx)
-	}
-	var keys []entry
-	if err == nil {
-		keys, err = s.registerAndRead(ctx)
-	}
-	s.dropRejectedToken(err)
-	if err != nil && ctx.Err() == nil {
-		s.r.health.MarkDown(s.describeError(err))
-		s.reporter.MarkDown(time.Now())
-		return retryDelay
-	}
+	keys, err := s.synchronize(ctx)
 	if err != nil {
+		s.dropRejectedToken(err)
+		if ctx.Err() == nil {
+			s.r.health.MarkDown(s.describeError(err))
+			s.reporter.MarkDown(time.Now())
+		}
 		return retryDelay
 	}
+
 	s.r.health.MarkUp()
 	now, timeout := time.Now(), s.r.timeout.Get()
 	s.reporter.GracePeriod = timeout
@@ -89,6 +82,18 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 		return min(graceLeft, readInterval)
 	}
 	return readInterval
+}
+
+// synchronize brings this process's lease and etcd key up to date, and returns the etcd keys of all
+// nodes.
+func (s *session) synchronize(ctx context.Context) ([]entry, error) {
+	if err := s.logIn(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.renewLease(ctx); err != nil {
+		return nil, err
+	}
+	return s.registerAndRead(ctx)
 }
 
 // describeError adds the servers' addresses to err, and explains a timeout for operators.

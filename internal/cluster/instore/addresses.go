@@ -78,10 +78,11 @@ func (m Machine) ownIP() (netip.Addr, error) {
 // registered before it cannot reach each other.
 func checkAddresses(self process, serving []process) error {
 	for _, other := range serving {
+		hasLoopback := isLoopback(self.Admin) || isLoopback(other.Admin)
 		switch {
 		case other.Self:
 			return nil
-		case other.host != self.host && (isLoopback(self.Admin) || isLoopback(other.Admin)):
+		case other.host != self.host && hasLoopback:
 			return fmt.Errorf("%w: node %s is at %s on the machine %s, and this node is at %s on the machine %s, but a loopback address works only within a machine: "+
 				"set admin = :PORT and api_keys on all nodes", cluster.ErrNotReached, other.Name, other.Admin[0], other.host, self.Admin[0], self.host)
 		case other.Name != self.Name && slices.Equal(other.Admin, self.Admin):
@@ -94,8 +95,12 @@ func checkAddresses(self process, serving []process) error {
 
 // isLoopback reports whether addrs is not empty and contains only loopback addresses.
 func isLoopback(addrs []string) bool {
-	return len(addrs) > 0 && !slices.ContainsFunc(addrs, func(addr string) bool {
+	for _, addr := range addrs {
 		at, err := netip.ParseAddrPort(addr)
-		return !strings.HasPrefix(addr, "localhost:") && (err != nil || !at.Addr().IsLoopback())
-	})
+		isLoopbackIP := err == nil && at.Addr().IsLoopback()
+		if !isLoopbackIP && !strings.HasPrefix(addr, "localhost:") {
+			return false
+		}
+	}
+	return len(addrs) > 0
 }

@@ -37,7 +37,17 @@ func newSecret(now time.Time) string {
 	return fmt.Sprintf("%016d%s", max(now.UnixMilli(), 0), rand.Text())
 }
 
+// isOlder reports whether the secret a was created before the secret b. See newSecret.
+func isOlder(a, b string) bool { return a < b }
+
 // offerFor returns the secret to offer to a store that has the given secret, or "" for none.
+//
+//	This node has       | The store has           | Offer
+//	a configured secret | anything                | none
+//	no secret           | no secret               | a new secret
+//	no secret           | a secret                | none
+//	an adopted secret   | no secret, or a newer   | the adopted secret
+//	an adopted secret   | the same, or an older   | none
 func (s *secrets) offerFor(inStore string, now time.Time) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,17 +56,26 @@ func (s *secrets) offerFor(inStore string, now time.Time) string {
 		return ""
 	case inStore == "" && s.stored == "":
 		return newSecret(now)
-	case inStore == "" || s.stored < inStore:
+	case s.winsOver(inStore):
 		return s.stored
 	}
 	return ""
+}
+
+// winsOver reports whether this node has adopted a secret that must replace the one in the store.
+// The caller must hold s.mu.
+func (s *secrets) winsOver(inStore string) bool {
+	if s.stored == "" {
+		return false
+	}
+	return inStore == "" || isOlder(s.stored, inStore)
 }
 
 // isMissingFrom reports whether the store has lost the secret that this node has adopted.
 func (s *secrets) isMissingFrom(list store.LeaseList) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.stored != "" && (list.Secret == "" || s.stored < list.Secret)
+	return s.winsOver(list.Secret)
 }
 
 // adopt begins to use the secret that the store has, unless a secret is configured or this node
@@ -64,15 +83,20 @@ func (s *secrets) isMissingFrom(list store.LeaseList) bool {
 func (s *secrets) adopt(inStore string, log *slog.Logger) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case s.configured != "" || inStore == "" || s.stored != "" && s.stored <= inStore:
+
+	isNew := inStore != "" && inStore != s.stored
+	if s.configured != "" || !isNew || s.winsOver(inStore) {
 		return nil
-	case len(inStore) < minSecret:
+	}
+	if len(inStore) < minSecret {
 		return errShortSecret
-	case s.stored != "":
+	}
+
+	if s.stored != "" {
 		log.Info("another node has written an older secret of the cluster to the store: this node uses it")
 	}
-	s.stored, s.current, s.previous = inStore, inStore, s.current
+	s.previous = s.current
+	s.stored, s.current = inStore, inStore
 	s.notify()
 	return nil
 }
@@ -82,9 +106,12 @@ func (s *secrets) adopt(inStore string, log *slog.Logger) error {
 func (s *secrets) configure(secret, old string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.configured, s.configuredOld, s.previous = secret, old, ""
+	s.configured, s.configuredOld = secret, old
+	s.previous = ""
 	if secret != "" {
-		s.stored, s.current, s.previous = "", secret, s.stored
+		s.previous = s.stored
+		s.current = secret
+		s.stored = ""
 	}
 	s.notify()
 }

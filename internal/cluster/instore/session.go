@@ -74,7 +74,7 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 	s.isStandby = own >= 0 && !serving[own].Self
 	addressErr := checkAddresses(process{s.r.cfg.Node, s.r.cfg.Host}, serving)
 	s.r.addressErr.Store(&addressErr)
-	if done != nil && s.hasLease(list) == (record != nil) {
+	if done != nil && s.isAsRequested(list, record) {
 		s.r.registration.MarkApplied(done)
 	}
 	s.reporter.Update(time.Now(), nodesOf(serving))
@@ -102,7 +102,7 @@ func (s *session) synchronize(ctx context.Context, list store.LeaseList, record 
 	if err := s.correctLease(ctx, list, record); err != nil {
 		return list, err
 	}
-	if offer != "" || s.hasLease(list) != (record != nil) {
+	if offer != "" || !s.isAsRequested(list, record) {
 		if list, err = s.read(ctx); err != nil {
 			return list, err
 		}
@@ -115,16 +115,26 @@ func (s *session) synchronize(ctx context.Context, list store.LeaseList, record 
 // addresses now. A node that restarts after a crash thus need not wait for its former lease to
 // expire.
 func (s *session) endFormerLeases(ctx context.Context, leases []store.Lease) (others []store.Lease, err error) {
-	cfg := &s.r.cfg
 	for _, l := range leases {
-		p, err := decodeLease(l)
-		if err != nil || p.Name != cfg.Node.Name || p.host != cfg.Host || !slices.Equal(p.Admin, cfg.Node.Admin) {
+		if !s.isPredecessor(l) {
 			others = append(others, l)
-		} else if err := s.call(ctx, func(ctx context.Context) error { return cfg.Store.EndLease(ctx, l.ID) }); err != nil {
+			continue
+		}
+		if err := s.endLease(ctx, l.ID); err != nil {
 			return nil, err
 		}
 	}
 	return others, nil
+}
+
+// isPredecessor reports whether l describes a process with this node's name, machine and addresses.
+func (s *session) isPredecessor(l store.Lease) bool {
+	p, err := decodeLease(l)
+	if err != nil {
+		return false
+	}
+	cfg := &s.r.cfg
+	return p.Name == cfg.Node.Name && p.host == cfg.Host && slices.Equal(p.Admin, cfg.Node.Admin)
 }
 
 // detectLoss checks whether the store has lost this process's lease or the secret. The other nodes
@@ -149,16 +159,23 @@ func (s *session) detectLoss(list store.LeaseList) {
 // correctLease begins, renews or ends the lease of this process. It also ends a lease that a
 // delayed renewal has brought back after Leave.
 func (s *session) correctLease(ctx context.Context, list store.LeaseList, record []byte) error {
-	cfg, now := &s.r.cfg, time.Now()
-	switch {
-	case record == nil && s.hasLease(list):
+	if record == nil {
+		if !s.hasLease(list) {
+			return nil
+		}
 		s.renewed = time.Time{}
-		return s.call(ctx, func(ctx context.Context) error { return cfg.Store.EndLease(ctx, s.r.id) })
-	case record == nil, now.Sub(s.renewed) < cfg.Timeout/8:
-		return nil
-	case now.Before(s.yieldUntil) && indexOf(s.r.servingProcesses(list.Leases), cfg.Node.Name) < 0:
+		return s.endLease(ctx, s.r.id)
+	}
+
+	cfg, now := &s.r.cfg, time.Now()
+	if isFresh := now.Sub(s.renewed) < cfg.Timeout/8; isFresh {
 		return nil
 	}
+	// A standby lets the serving process register first.
+	if now.Before(s.yieldUntil) && !s.isNameServed(list) {
+		return nil
+	}
+
 	err := s.call(ctx, func(ctx context.Context) error {
 		return cfg.Store.RenewLease(ctx, store.Lease{ID: s.r.id, Data: string(record)}, cfg.Timeout)
 	})
@@ -166,6 +183,21 @@ func (s *session) correctLease(ctx context.Context, list store.LeaseList, record
 		s.renewed, s.yieldUntil = now, time.Time{}
 	}
 	return err
+}
+
+func (s *session) endLease(ctx context.Context, id string) error {
+	return s.call(ctx, func(ctx context.Context) error { return s.r.cfg.Store.EndLease(ctx, id) })
+}
+
+// isNameServed reports whether any process has a lease under this node's name.
+func (s *session) isNameServed(list store.LeaseList) bool {
+	return indexOf(s.r.servingProcesses(list.Leases), s.r.cfg.Node.Name) >= 0
+}
+
+// isAsRequested reports whether this process has a lease exactly if it has a record to register.
+func (s *session) isAsRequested(list store.LeaseList, record []byte) bool {
+	wantsLease := record != nil
+	return s.hasLease(list) == wantsLease
 }
 
 func (s *session) hasLease(list store.LeaseList) bool {

@@ -31,7 +31,10 @@ func (c *Registration) set(data []byte) <-chan struct{} {
 func (c *Registration) Pending() (data []byte, done chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.requested || c.data == nil && isClosed(c.done) {
+	if !c.requested {
+		return nil, nil
+	}
+	if isRemoved := c.data == nil && isClosed(c.done); isRemoved {
 		return nil, nil
 	}
 	return c.data, c.done

@@ -40,7 +40,8 @@ func (v *Reporter) MarkDown(now time.Time) {
 // to expire, Update keeps reporting all known nodes for v.GracePeriod, even if they are missing
 // from the registry.
 func (v *Reporter) MarkUp(now time.Time) {
-	if !v.downSince.IsZero() && v.hasReported && now.Sub(v.downSince) > v.GracePeriod/5 {
+	wasLongOutage := !v.downSince.IsZero() && now.Sub(v.downSince) > v.GracePeriod/5
+	if wasLongOutage && v.hasReported {
 		v.graceEnd = now.Add(v.GracePeriod)
 	}
 	v.downSince = time.Time{}

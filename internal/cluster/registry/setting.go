@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"gopush/internal/cluster"
 )
@@ -91,9 +92,14 @@ func CheckName(name string) error {
 
 // isValidSegment reports whether s is allowed as an element of a path.
 func isValidSegment(s string) bool {
-	return s != "." && s != ".." && !strings.ContainsFunc(s, func(c rune) bool {
-		return c <= ' ' || c >= 0x7f && c <= 0x9f || c >= 0xd800 && c <= 0xf8ff || c >= 0xfff0
-	})
+	return s != "." && s != ".." && !strings.ContainsFunc(s, isForbiddenInPath)
+}
+
+// isForbiddenInPath reports whether c is a space, or a character that ZooKeeper rejects in a path.
+func isForbiddenInPath(c rune) bool {
+	isSurrogateOrPrivate := c >= 0xd800 && c <= 0xf8ff
+	isSpecialOrAbove := c >= 0xfff0
+	return c == ' ' || unicode.IsControl(c) || isSurrogateOrPrivate || isSpecialOrAbove
 }
 
 func parseStatic(list string) (Setting, error) {
@@ -118,19 +124,20 @@ func parseNode(element string) (cluster.Node, error) {
 		return cluster.Node{}, errors.New("must be NAME=HOST:PORT, with the port of the node's admin listener")
 	}
 	n := cluster.Node{Name: name, Weight: 1}
-	if addr, weight, given := strings.Cut(addr, "*"); given {
+	addr, weight, hasWeight := strings.Cut(addr, "*")
+	if hasWeight {
 		w, err := strconv.Atoi(weight)
 		if err != nil || w < 1 || w > MaxWeight {
 			return n, fmt.Errorf("the weight after * must be a number from 1 to %d", MaxWeight)
 		}
-		n.Weight, n.Admin = w, []string{addr}
-	} else {
-		n.Admin = []string{addr}
+		n.Weight = w
 	}
+	n.Admin = []string{addr}
+
 	if err := CheckName(name); err != nil {
 		return n, err
 	}
-	return n, checkHostPort(n.Admin[0])
+	return n, checkHostPort(addr)
 }
 
 func checkHostPort(addr string) error {

@@ -31,11 +31,17 @@ func (t *Timeout) Get() time.Duration {
 
 // SetGranted records the timeout that a server has granted, and logs it if it has changed.
 func (t *Timeout) SetGranted(d time.Duration) {
-	switch {
-	case d <= 0 || time.Duration(t.granted.Swap(int64(d))) == d:
-	case d == t.requested:
+	if d <= 0 {
+		return
+	}
+	before := time.Duration(t.granted.Swap(int64(d)))
+	if before == d {
+		return
+	}
+
+	if d == t.requested {
 		t.log.Info("session timeout granted: the keys of a failed node move to other nodes after this time", "timeout", d)
-	default:
+	} else {
 		t.log.Warn("the registry grants another session timeout than cluster.session_timeout: the keys of a failed node move to other nodes after this time",
 			"timeout", d, "asked", t.requested)
 	}

@@ -91,7 +91,8 @@ func (m *member) record(nodes []cluster.Node) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	byName := func(a, b cluster.Node) int { return strings.Compare(a.Name, b.Name) }
-	if !slices.IsSortedFunc(nodes, byName) || len(slices.CompactFunc(slices.Clone(nodes), func(a, b cluster.Node) bool { return a.Name == b.Name })) < len(nodes) {
+	distinct := slices.CompactFunc(slices.Clone(nodes), func(a, b cluster.Node) bool { return a.Name == b.Name })
+	if !slices.IsSortedFunc(nodes, byName) || len(distinct) < len(nodes) {
 		m.g.t.Errorf("%s got the report %v, want each name once, in order", m.node.Name, nodes)
 	}
 	if n := len(m.reports); n > 0 && reflect.DeepEqual(m.reports[n-1], nodes) {
@@ -169,7 +170,9 @@ func (g *group) wantReported(members []*member, s serving) {
 	g.waitFor(func() error {
 		for _, m := range members {
 			want := s.nodesFor(m)
-			if got, count := m.lastReport(); count == 0 || !reflect.DeepEqual(got, want) && len(got)+len(want) > 0 {
+			got, count := m.lastReport()
+			isEqual := slices.EqualFunc(got, want, func(a, b cluster.Node) bool { return reflect.DeepEqual(a, b) })
+			if count == 0 || !isEqual {
 				return fmt.Errorf("%s of %v got as report %d\n  %+v\nwant\n  %+v", m.node.Name, m.node.Admin, count, got, want)
 			}
 		}

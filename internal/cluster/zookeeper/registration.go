@@ -52,7 +52,10 @@ func (s *session) stepRegistration(c *registration, allowed bool) (changed bool,
 	} else {
 		changed, err = s.removeOwnChildren(d, own)
 	}
-	if err == nil && !changed && (data == nil || allowed) {
+
+	isSettled := err == nil && !changed
+	isWithheld := data != nil && !allowed
+	if isSettled && !isWithheld {
 		c.MarkApplied(done)
 	}
 	return changed, err

@@ -214,10 +214,13 @@ func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Dura
 
 // shorterDelay returns the shorter of two delays, where 0 means never.
 func shorterDelay(a, b time.Duration) time.Duration {
-	if a == 0 || b > 0 && b < a {
+	switch {
+	case a == 0:
 		return b
+	case b == 0:
+		return a
 	}
-	return a
+	return min(a, b)
 }
 
 func (s *session) handleError(err error) time.Duration {
@@ -241,8 +244,12 @@ func (s *session) applyEvents() {
 	}
 	clear(s.firedWatches)
 	for _, d := range s.dirs {
-		d.stale = d.stale || s.reconnected
-		d.watched = d.watched && !s.expired
+		if s.reconnected {
+			d.stale = true
+		}
+		if s.expired {
+			d.watched = false
+		}
 	}
 	s.reconnected, s.expired = false, false
 }
@@ -265,8 +272,8 @@ const (
 // removeDeadNodes removes nodes that have had no process for long enough. It returns the delay
 // until the next node is due, or 0 if none is waiting.
 func (s *session) removeDeadNodes(now time.Time) (nextCheck time.Duration) {
-	for p, d := range s.dirs {
-		if path.Dir(p) != s.r.root || !d.watched || len(d.children) > 0 || p == s.r.node.dir && s.r.node.isWanted() {
+	for _, d := range s.dirs {
+		if !s.isAbandoned(d) {
 			d.emptySince = time.Time{}
 			continue
 		}
@@ -287,6 +294,14 @@ func (s *session) removeDeadNodes(now time.Time) (nextCheck time.Duration) {
 	return nextCheck
 }
 
+// isAbandoned reports whether d is the znode of a node that is known to have no process.
+func (s *session) isAbandoned(d *dir) bool {
+	isNode := path.Dir(d.path) == s.r.root
+	isKnownToBeEmpty := d.watched && len(d.children) == 0
+	isAboutToBeUsed := d.path == s.r.node.dir && s.r.node.isWanted()
+	return isNode && isKnownToBeEmpty && !isAboutToBeUsed
+}
+
 // readMessageProcesses reads the registered message processes of gopush-cluster.
 func (s *session) readMessageProcesses() error {
 	d := s.dir(s.r.message.dir)
@@ -299,7 +314,8 @@ func (s *session) readMessageProcesses() error {
 		if err != nil {
 			return err
 		}
-		if exists && !c.invalid && c.id == "" {
+		isLegacy := c.id == "" // Only gopush writes an ID.
+		if exists && !c.invalid && isLegacy {
 			found = append(found, c.rpc[0])
 		}
 	}

@@ -54,7 +54,8 @@ func (s *session) list(d *dir) error {
 	if d.watched {
 		children, stat, err := s.conn.Children(d.path)
 		slices.Sort(children)
-		if err == nil && stat.Czxid == d.czxid && slices.Equal(children, d.children) {
+		isUnchanged := err == nil && stat.Czxid == d.czxid && slices.Equal(children, d.children)
+		if isUnchanged {
 			d.stale = false
 			return nil
 		}
@@ -76,7 +77,9 @@ func (s *session) list(d *dir) error {
 		clear(d.data)
 	}
 	slices.Sort(children)
-	d.watched, d.stale, d.czxid, d.children = true, false, stat.Czxid, children
+	d.watched, d.stale = true, false
+	d.czxid = stat.Czxid
+	d.children = children
 	d.hadChildren = stat.Cversion > 0
 	for name := range d.data {
 		if _, found := slices.BinarySearch(children, name); !found {
@@ -179,7 +182,8 @@ func (s *session) nodes() (nodes []cluster.Node, err error) {
 func (s *session) dropRemovedNodes(root *dir) {
 	for p := range s.dirs {
 		_, found := slices.BinarySearch(root.children, path.Base(p))
-		if path.Dir(p) == root.path && !found && p != s.r.node.dir {
+		isOtherNode := path.Dir(p) == root.path && p != s.r.node.dir
+		if isOtherNode && !found {
 			delete(s.dirs, p)
 		}
 	}
