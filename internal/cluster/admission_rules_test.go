@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"gopush/internal/cluster/link"
 )
@@ -128,5 +129,66 @@ func TestNodeRoutesOnlyWithCurrentRing(t *testing.T) {
 		if got := top.canRoute(); got != row.want {
 			t.Errorf("%s: canRoute() = %t, want %t", row.name, got, row.want)
 		}
+	}
+}
+
+func TestWhenOwnerGivesUpItsKeys(t *testing.T) {
+	t.Parallel()
+	lasting := func(err error, beats int) (e lastingError) {
+		e.update(errLost) // An earlier failure must not count.
+		e.update(nil)
+		for range beats {
+			e.update(err)
+		}
+		return e
+	}
+	for _, row := range []struct {
+		name              string
+		refusal, conflict lastingError
+		want              error
+	}{
+		{name: "a short refusal", refusal: lasting(link.ErrDiffers, refusedBeats-1)},
+		{name: "a lasting refusal", refusal: lasting(link.ErrDiffers, refusedBeats), want: link.ErrDiffers},
+		{name: "the others may give up first", refusal: lasting(errLost, lastOwnerBeats-1)},
+		{name: "the others have not given up", refusal: lasting(errLost, lastOwnerBeats), want: errLost},
+		{name: "an unlisted owner may give up first", conflict: lasting(errLost, lastOwnerBeats+silentBeats)},
+		{name: "an unlisted owner stays", conflict: lasting(errLost, lastOwnerBeats+silentBeats+1), want: errLost},
+	} {
+		among(t, "", func(t *testing.T, s *surroundings) {
+			if err := s.findReasonToGiveUp(t.Context(), row.refusal, row.conflict, nil); !errors.Is(err, row.want) {
+				t.Errorf("%s: findReasonToGiveUp() = %v, want %v", row.name, err, row.want)
+			}
+		})
+	}
+}
+
+func TestRulingOnJoiningNode(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		peers      string
+		waited     time.Duration
+		leaseErr   error
+		isExcluded bool
+		want       outcome
+	}{
+		{peers: "owner", want: pass},
+		{peers: "owner", leaseErr: ErrCutOff, want: reject},
+		{peers: "owner", isExcluded: true, want: pass},
+		{peers: "absent", want: askAgain},
+		{peers: "absent", waited: time.Minute, want: pass},
+		{peers: "absent", waited: time.Minute, isExcluded: true, want: askAgain},
+		{peers: "wrong-owner", want: reject},
+		{peers: "wrong-starting wrong2-starting", want: askAgain},
+		{peers: "wrong-starting wrong2-starting", waited: time.Second, want: reject},
+	} {
+		among(t, row.peers, func(t *testing.T, s *surroundings) {
+			s.processes.err = row.leaseErr
+			if row.isExcluded {
+				s.voters.lastRefusal.Store(new(time.Now()))
+			}
+			if got := s.checkAdmission(t.Context(), row.waited, false); got.outcome != row.want {
+				t.Errorf("in the case %+v, the ruling is %v", row, got)
+			}
+		})
 	}
 }

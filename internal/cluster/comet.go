@@ -22,9 +22,13 @@ const (
 	evictPause     = 100 * time.Millisecond
 )
 
+// hasCometRing reports whether comet processes make the ring of all nodes differ from the ring of
+// the gopush nodes.
+func (v *view) hasCometRing() bool { return v.fullRing != v.ring }
+
 // belongsToComet reports whether subscribers of key belong to a comet process of gopush-cluster.
 func (v *view) belongsToComet(key string) bool {
-	if v.fullRing == v.ring {
+	if !v.hasCometRing() {
 		return false
 	}
 	home, _ := findNode(v.nodes, v.subscriberNode(key))
@@ -46,10 +50,10 @@ func (g *Gateway) evictCometSubscribers(ctx context.Context) {
 			return
 		case <-g.cometKeysChanged:
 		}
-		if v := g.topology.view.Load(); v.fullRing == v.ring {
+		if !g.topology.view.Load().hasCometRing() {
 			continue
 		}
-		closed, before := 0, 0
+		closed, closedAtPause := 0, 0
 		for _, key := range g.Subscribed("*", 0) {
 			if !g.topology.view.Load().belongsToComet(key) {
 				continue
@@ -59,8 +63,8 @@ func (g *Gateway) evictCometSubscribers(ctx context.Context) {
 				return // ctx has ended
 			}
 			closed += n
-			if closed-before >= evictBatchSize {
-				before = closed
+			if closed-closedAtPause >= evictBatchSize {
+				closedAtPause = closed
 				sleep.For(ctx, evictPause)
 			}
 		}

@@ -57,7 +57,7 @@ func TestWhenFormerOwnerMayHaveUnreportedMessages(t *testing.T) {
 			for event := range strings.FieldsSeq(events + " minute minute") {
 				time.Sleep(time.Millisecond)
 				actions[event]()
-				if f.check(process, time.Now()) {
+				if f.review(process, time.Now()) {
 					got++
 				}
 			}

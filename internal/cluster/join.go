@@ -20,45 +20,68 @@ func (a *admission) Join(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("join the cluster: %w", withCause(ctx.Err(), a.topology.Healthy()))
 	}
-	isStatic := a.topology.list.isUsed()
+
 	for {
-		if err := a.awaitAdmission(ctx, !isStatic); err != nil {
-			return err
-		}
-		admitted := isStatic || a.isAcceptedByOwner()
-		// Accept forwarded pushes before registering, because other nodes forward pushes to this
-		// node as soon as it is registered.
-		if admitted {
-			a.setAdmitted(true)
-		}
-		if err := a.topology.registry.Join(ctx); err != nil {
-			a.setAdmitted(false)
+		isAdmitted, err := a.register(ctx)
+		if err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
-		if admitted || a.confirmAdmission(ctx) {
+		if isAdmitted {
 			break
 		}
-		if err := a.topology.registry.Leave(ctx); err != nil {
-			return fmt.Errorf("join the cluster: %w", err)
-		}
-		// Other nodes that registered at the same time were admitted instead of this node. Wait
-		// until they own keys before asking again.
-		pause := a.beat
-		if errors.Is(a.AdmissionError(), ErrNotReached) {
-			// Nodes that cannot reach each other all leave the registry. A random delay keeps them
-			// from registering at the same time again.
-			pause += rand.N(evidenceBeats * a.beat)
-		}
-		if err := sleep.For(ctx, pause); err != nil {
+		if err := a.withdraw(ctx); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
 	}
+
 	a.setAdmitted(true)
 	a.voters.lastRefusal.Store(nil)
 	a.setAdmissionError(ctx, nil)
 	a.topology.applyAdmission(ctx)
 	a.links.Announce()
 	return nil
+}
+
+// register waits until the nodes that own keys accept this one, and registers it. It reports false
+// if other nodes that registered at the same time were admitted instead.
+func (a *admission) register(ctx context.Context) (isAdmitted bool, err error) {
+	isStatic := a.topology.list.isUsed()
+	onlyJoined := !isStatic
+	if err := a.awaitAdmission(ctx, onlyJoined); err != nil {
+		return false, err
+	}
+
+	// Accept forwarded pushes before registering, because other nodes forward pushes to this node as
+	// soon as it is registered.
+	isAdmitted = isStatic || a.isAcceptedByOwner()
+	if isAdmitted {
+		a.setAdmitted(true)
+	}
+	if err := a.topology.registry.Join(ctx); err != nil {
+		a.setAdmitted(false)
+		return false, err
+	}
+
+	if isAdmitted {
+		return true, nil
+	}
+	return a.confirmAdmission(ctx), nil
+}
+
+// withdraw removes this node from the registry, and gives the nodes that were admitted instead time
+// to own keys.
+func (a *admission) withdraw(ctx context.Context) error {
+	if err := a.topology.registry.Leave(ctx); err != nil {
+		return err
+	}
+
+	pause := a.beat
+	if errors.Is(a.AdmissionError(), ErrNotReached) {
+		// Nodes that cannot reach each other all leave the registry. A random delay keeps them from
+		// registering at the same time again.
+		pause += rand.N(evidenceBeats * a.beat)
+	}
+	return sleep.For(ctx, pause)
 }
 
 func withCause(err, reason error) error {
@@ -72,18 +95,19 @@ func withCause(err, reason error) error {
 // first. If onlyJoined is set, it asks only nodes that own keys, and does not wait for nodes that
 // are starting at the same time.
 func (a *admission) awaitAdmission(ctx context.Context, onlyJoined bool) error {
-	for started := time.Now(); ; {
+	started := time.Now()
+	for {
 		waited := time.Since(started)
-		reason, decided := a.checkAdmission(ctx, waited, onlyJoined)
-		switch {
-		case !decided:
-		case reason != nil:
-			a.setAdmissionError(ctx, reason)
-		case !a.isOnProbation(ctx, waited):
+		r := a.checkAdmission(ctx, waited, onlyJoined)
+		if r.outcome == pass && !a.isOnProbation(ctx, waited) {
 			return nil
 		}
+		if r.outcome == reject {
+			a.setAdmissionError(ctx, r.reason)
+		}
+
 		if err := a.backOff(ctx, time.Since(started)); err != nil {
-			return fmt.Errorf("join the cluster: %w", withCause(err, reason))
+			return withCause(err, r.reason)
 		}
 	}
 }
@@ -98,13 +122,17 @@ func (a *admission) isAcceptedByOwner() bool {
 // It must be called after this node has registered, because nodes that start together find each
 // other only through the registry.
 func (a *admission) confirmAdmission(ctx context.Context) bool {
+	const onlyJoined = false
 	for started := time.Now(); ctx.Err() == nil; {
-		if reason, decided := a.checkAdmission(ctx, time.Since(started), false); decided {
-			if reason != nil {
-				a.setAdmissionError(ctx, reason)
-			}
-			return reason == nil
+		r := a.checkAdmission(ctx, time.Since(started), onlyJoined)
+		if r.outcome == pass {
+			return true
 		}
+		if r.outcome == reject {
+			a.setAdmissionError(ctx, r.reason)
+			return false
+		}
+
 		if a.backOff(ctx, time.Since(started)) != nil {
 			break
 		}
@@ -119,50 +147,88 @@ func (a *admission) backOff(ctx context.Context, waited time.Duration) error {
 	return ctx.Err()
 }
 
-// checkAdmission asks the other nodes whether they admit this node. It returns nil if they do, and
-// otherwise the reason why not. The result "decided" is false if the caller should ask again before
-// acting on the outcome, for example because some nodes have not answered yet. The argument
-// "waited" is how long the caller has been asking.
-func (a *admission) checkAdmission(ctx context.Context, waited time.Duration, onlyJoined bool) (reason error, decided bool) {
-	reason = a.checkCutOff(ctx)
-	if reason != nil {
-		return reason, true
+// A ruling is the result of a check whether this node may join.
+type ruling struct {
+	outcome outcome
+	reason  error // what speaks against this node; nil if it passes, and may be nil with askAgain
+}
+
+type outcome uint8
+
+const (
+	askAgain outcome = iota // it is too early to tell, for example because votes are missing
+	pass
+	reject
+)
+
+// rejectAfter returns a rejection once this node has been asking for the given patience. Until then
+// the reason may still go away. Both times are in heartbeat intervals.
+func rejectAfter(patience, waited int, reason error) ruling {
+	if waited < patience {
+		return ruling{askAgain, reason}
 	}
-	if r, ok := a.topology.registry.(StoreRegistry); ok {
-		reason = r.CheckAddresses()
-		if reason != nil {
-			return reason, true
+	return ruling{reject, reason}
+}
+
+// checkAdmission asks the other nodes whether they admit this node. The argument "waited" is how
+// long the caller has been asking.
+func (a *admission) checkAdmission(ctx context.Context, waited time.Duration, onlyJoined bool) ruling {
+	if reason := a.checkCutOff(ctx); reason != nil {
+		return ruling{reject, reason}
+	}
+	if registry, ok := a.topology.registry.(StoreRegistry); ok {
+		if reason := registry.CheckAddresses(); reason != nil {
+			return ruling{reject, reason}
 		}
 	}
+
 	others := a.voters.collect(ctx, onlyJoined)
 	a.voters.updateLastRefusal()
 	beats := int(waited / a.beat)
-	reason = decideAdmission(a.name, false, others)
-	if reason != nil {
-		return reason, beats >= beatsBeforeRejection(reason, others)
+
+	if reason := decideAdmission(a.name, false, others); reason != nil {
+		return rejectAfter(beatsBeforeRejection(reason, others), beats, reason)
 	}
-	reason, decided = a.topology.list.checkSameRing(others, beats)
-	if reason != nil || !decided {
-		return reason, decided
+	if r := a.topology.list.checkSameRing(others, beats); r.outcome != pass {
+		return r
 	}
-	reason, decided = a.checkIsolation(others, beats)
-	if reason != nil || !decided {
-		return reason, decided
+	if r := a.checkIsolation(others, beats); r.outcome != pass {
+		return r
 	}
+	if !a.hasEnoughVotes(others, beats, onlyJoined) {
+		return ruling{outcome: askAgain}
+	}
+
+	// The owners that have refused this node may only be restarting.
 	isAccepted := slices.ContainsFunc(others, vote.isOwnerAccepting)
-	return nil, a.hasEnoughVotes(others, beats, onlyJoined) && (isAccepted || !a.voters.isExcluded())
+	if a.voters.isExcluded() && !isAccepted {
+		return ruling{outcome: askAgain}
+	}
+	return ruling{outcome: pass}
 }
 
 // hasEnoughVotes reports whether this node can stop waiting for more nodes to say whether they
-// admit it. It has already waited for the given number of heartbeat intervals.
+// admit it. It has already waited for the given number of heartbeat intervals. The first matching
+// row applies:
+//
+//	Votes                                                | The node waits for
+//	some are silent, none accepts, and no static list    | isolatedBeats
+//	more are silent than accept                          | silentBeats
+//	some are silent                                      | startTogetherBeats
+//	only owners were asked, or an owner accepts          | nothing
+//	every node of the static list is running             | nothing
+//	any other, because more nodes may be starting        | startTogetherBeats
 func (a *admission) hasEnoughVotes(others []vote, beats int, onlyJoined bool) bool {
 	count := map[voteStatus]int{}
 	for _, o := range others {
 		count[o.status]++
 	}
 	isStatic := a.topology.list.isUsed()
+	mayBeIsolated := count[voteSilent] > 0 && count[voteAccept] == 0 && !isStatic
+	isWholeListRunning := isStatic && len(others) > 0 && count[voteAbsent] == 0
+
 	switch {
-	case count[voteSilent] > 0 && count[voteAccept] == 0 && !isStatic:
+	case mayBeIsolated:
 		return beats >= isolatedBeats
 	case count[voteSilent] > count[voteAccept]:
 		return beats >= silentBeats
@@ -170,8 +236,8 @@ func (a *admission) hasEnoughVotes(others []vote, beats int, onlyJoined bool) bo
 		return beats >= startTogetherBeats
 	case onlyJoined || slices.ContainsFunc(others, vote.isOwnerAccepting):
 		return true
-	case isStatic && len(others) > 0 && count[voteAbsent] == 0:
-		return true // every node in the list is running
+	case isWholeListRunning:
+		return true
 	}
 	return beats >= startTogetherBeats
 }

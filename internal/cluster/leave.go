@@ -40,28 +40,40 @@ func (a *admission) Leave(ctx context.Context) error {
 
 	ctx, cancel := context.WithTimeout(ctx, maxLeaveWait)
 	defer cancel()
-	for ownedKeys && a.peers.anyAnswers(ctx, topicForwarding) && sleep.For(ctx, forwardingPollInterval) == nil {
-		continue
+	if ownedKeys {
+		a.awaitOthersNotice(ctx)
 	}
 	a.awaitForwardingIdle(ctx)
 	return err
+}
+
+// awaitOthersNotice waits until no node says that it may forward pushes to this one, or ctx ends.
+func (a *admission) awaitOthersNotice(ctx context.Context) {
+	for a.peers.anyAnswers(ctx, topicForwarding) {
+		if sleep.For(ctx, forwardingPollInterval) != nil {
+			return
+		}
+	}
 }
 
 // answerForwarding is the handler of topicForwarding. A node that has left ignores its own
 // ring, because the ring keeps its last nodes when all nodes leave at once.
 func (a *admission) answerForwarding(_ context.Context, node string) ([]string, error) {
 	isInRing := a.topology.admitted.Load() && a.topology.view.Load().links[node] != nil
-	if l := a.links.To(node); isInRing || l != nil && l.AwaitsResults() {
-		return []string{"yes"}, nil
-	}
-	return nil, nil
+	l := a.links.To(node)
+	awaitsResults := l != nil && l.AwaitsResults()
+	return answerYesIf(isInRing || awaitsResults)
 }
 
 // awaitForwardingIdle waits until no push has been forwarded for forwardingIdleTime, or ctx ends.
 func (a *admission) awaitForwardingIdle(ctx context.Context) {
-	for before := int64(-1); before != a.links.Stats.ForwardedIn.Load(); {
-		before = a.links.Stats.ForwardedIn.Load()
-		if len(a.links.All()) == 0 || sleep.For(ctx, forwardingIdleTime) != nil {
+	forwarded := &a.links.Stats.ForwardedIn
+	for len(a.links.All()) > 0 {
+		before := forwarded.Load()
+		if sleep.For(ctx, forwardingIdleTime) != nil {
+			return
+		}
+		if forwarded.Load() == before {
 			return
 		}
 	}

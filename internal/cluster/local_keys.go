@@ -43,7 +43,7 @@ func (o *localKeys) CheckReachable(ctx context.Context, h link.Hello) error {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	err := o.cluster.links.CheckReachable(ctx, h, o.cluster.list.addresses(h.Name, h.Admin))
-	if o.reachErrors.isNew(h.Name, err) {
+	if isNew := o.reachErrors.record(h.Name, err); isNew {
 		o.cluster.log.Warn("cannot reach a joining node; check its advertise_admin", "node", h.Name, "err", err)
 	}
 	return err
@@ -59,8 +59,9 @@ type reachErrors struct {
 	byName map[string]string
 }
 
-// isNew records err, and reports whether it is an error that differs from the named node's last one.
-func (r *reachErrors) isNew(name string, err error) bool {
+// record remembers err, which may be nil, and reports whether it is an error that differs from the
+// named node's last one.
+func (r *reachErrors) record(name string, err error) (isNew bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before := r.byName[name]

@@ -108,17 +108,21 @@ func (s *lagStats) record(name string, id int64, now time.Time) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w := s.worst[name]; lag >= w.lag || now.Sub(w.when) > lagWindow {
-		if s.worst == nil {
-			s.worst = map[string]worstLag{}
-		}
-		// Before adding a node, delete the outdated entries. Otherwise the map would keep growing
-		// as nodes are replaced by nodes with new names.
-		if w.when.IsZero() {
-			maps.DeleteFunc(s.worst, func(_ string, old worstLag) bool { return now.Sub(old.when) > lagWindow })
-		}
-		s.worst[name] = worstLag{lag, now}
+	w, isKnown := s.worst[name]
+	isOutdated := now.Sub(w.when) > lagWindow
+	if lag < w.lag && !isOutdated {
+		return
 	}
+
+	if s.worst == nil {
+		s.worst = map[string]worstLag{}
+	}
+	// Before adding a node, delete the outdated entries. Otherwise the map would keep growing as
+	// nodes are replaced by nodes with new names.
+	if !isKnown {
+		maps.DeleteFunc(s.worst, func(_ string, old worstLag) bool { return now.Sub(old.when) > lagWindow })
+	}
+	s.worst[name] = worstLag{lag, now}
 }
 
 // Lag returns the largest delay of a message from the named node in the last ten seconds.

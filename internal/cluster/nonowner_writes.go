@@ -66,22 +66,24 @@ func (w *nonOwnerWrites) resend(name string) {
 func (w *nonOwnerWrites) notifyOwners(repeatFor string) {
 	v, now := w.view.Load(), time.Now()
 	keysByOwner := map[string][]string{}
-	for key, t := range w.keys {
-		switch owner := v.owner(key); {
+	for key, last := range w.keys {
+		owner := v.owner(key)
+		isNotified := last.owner == owner && owner != repeatFor
+		switch {
 		// This node has become the owner and reads the key from the store itself, so no
 		// notification is needed.
 		case v.owns(key):
 			w.keys[key] = notification{owner, now}
-		case t.owner != owner || owner == repeatFor:
+		case !isNotified:
 			keysByOwner[owner] = append(keysByOwner[owner], key)
 		}
 	}
+
 	for owner, keys := range keysByOwner {
-		l := v.links[owner]
-		if l == nil || !l.Up() {
+		if !v.isLinked(owner) {
 			continue
 		}
-		l.NotifyStored(keys...)
+		v.links[owner].NotifyStored(keys...)
 		for _, key := range keys {
 			w.keys[key] = notification{owner, now}
 		}
@@ -94,13 +96,15 @@ func (w *nonOwnerWrites) expire(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	v := w.view.Load()
-	for key, t := range w.keys {
-		l := v.links[v.owner(key)]
+	for key, last := range w.keys {
+		isPending := last.owner == ""
+		mayBeLost := !v.owns(key) && !v.isLinked(v.owner(key))
 		switch {
-		case t.owner == "":
-		case !v.owns(key) && (l == nil || !l.Up()):
+		case isPending:
+			continue
+		case mayBeLost:
 			w.keys[key] = notification{}
-		case now.Sub(t.sentAt) > nonOwnerWriteRetention:
+		case now.Sub(last.sentAt) > nonOwnerWriteRetention:
 			delete(w.keys, key)
 		}
 	}

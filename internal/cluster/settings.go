@@ -65,10 +65,12 @@ func (w *settingsWatcher) check() {
 // next handshake with that node then fails because of the same difference.
 func (w *settingsWatcher) compare(l *link.Link, h link.Hello) {
 	reason := link.CompareSettings(w.announced, h)
-	w.mismatchBeats[h.Name]++
 	if reason == nil {
 		delete(w.mismatchBeats, h.Name)
+		return
 	}
+
+	w.mismatchBeats[h.Name]++
 	if w.mismatchBeats[h.Name] >= maxMismatchBeats {
 		l.Disconnect(reason)
 	}

@@ -39,7 +39,11 @@ func (k *Keys) awaitSettled(ctx context.Context, v *view) {
 			answer, err := l.Inquire(ctx, topicUnsettled, ring)
 			return len(answer) > 0, err
 		})
-		if !slices.Contains(unsettled, true) && k.isSettled(ring) || sleep.For(ctx, waitingPollInterval) != nil {
+		haveAllSettled := !slices.Contains(unsettled, true) && k.isSettled(ring)
+		if haveAllSettled {
+			return
+		}
+		if sleep.For(ctx, waitingPollInterval) != nil {
 			return
 		}
 	}
@@ -64,7 +68,12 @@ func (k *Keys) isSettled(ring string) bool {
 	if v.describeRing() != ring {
 		return false
 	}
+
 	isSettled := true
-	k.relays.each(func(_ *relayShard, _ string, r *relay) { isSettled = isSettled && (r.live || !v.reaches(r.owner)) })
+	k.relays.each(func(_ *relayShard, _ string, r *relay) {
+		if !r.live && v.reaches(r.owner) {
+			isSettled = false
+		}
+	})
 	return isSettled
 }

@@ -10,13 +10,13 @@ import (
 
 // Receiving reports whether this node already receives every new message of key, whichever node it
 // is pushed on. If so, a connection may subscribe immediately. Otherwise, call StartReceiving
-// first.
+// first. A result of true keeps an idle relay alive until the connection has subscribed.
 func (k *Keys) Receiving(key string) bool {
 	v := k.topology.view.Load()
 	if v.owns(key) {
 		return k.Hub.HasPosition(key)
 	}
-	return !k.disableRelay && k.relays.isLive(v.owner(key), key)
+	return !k.disableRelay && k.relays.renewIfLive(v.owner(key), key)
 }
 
 // StartReceiving makes this node start receiving the new messages of key. It may block until ctx

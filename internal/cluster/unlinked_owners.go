@@ -32,19 +32,24 @@ func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 	if u.processes == nil {
 		return
 	}
+
 	// Errors are not logged here, because the store reports its own failures.
 	lastPoll, mustCompareAll := time.Now(), false
 	for sleep.For(ctx, unlinkedPollInterval) == nil {
 		now := time.Now()
-		isAbsent := u.topology.Healthy() != nil && len(u.names()) > 0
 		u.watchNeverLinked()
-		mayLackReport := u.former.check(u.processes, now)
-		mustCompareAll = mustCompareAll || mayLackReport || isAbsent || !u.processes.IsHeldSince(lastPoll)
+		mayLackReport := u.former.review(u.processes, now)
+		isAbsent := u.topology.Healthy() != nil && len(u.names()) > 0 // without the registry and a link
+		hasLostLease := !u.processes.IsHeldSince(lastPoll)
+		if mayLackReport || isAbsent || hasLostLease {
+			mustCompareAll = true
+		}
 		lastPoll = now
 
-		if mustCompareAll && u.processes.Err() == nil {
+		mayServe := u.processes.Err() == nil
+		if mustCompareAll && mayServe {
 			err := hub.ResyncAll(ctx)
-			mustCompareAll = isAbsent || err != nil
+			mustCompareAll = isAbsent || err != nil // An absence needs one more pass after its end.
 		} else {
 			_ = hub.ResyncChanged(ctx, u.keys(hub))
 		}

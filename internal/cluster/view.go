@@ -51,6 +51,12 @@ func (v *view) reaches(name string) bool {
 	return l != nil && l.AcceptsPushes()
 }
 
+// isLinked reports whether the link to the named node is up.
+func (v *view) isLinked(name string) bool {
+	l := v.links[name]
+	return l != nil && l.Up()
+}
+
 // withKeys returns those of the given nodes that have not crashed.
 func (v *view) withKeys(nodes []Node) []Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Self && slices.Contains(v.crashed, n.Name) })
@@ -76,8 +82,10 @@ func newView(nodes, peers []Node, crashed []string, links *link.Links) *view {
 			v.links[n.Name] = l
 		}
 	}
+
 	switch {
 	case len(peers) == 0:
+		v.ring = nil
 	case slices.Equal(ringNodes(peers), ringNodes(nodes)):
 		v.ring = v.fullRing
 	default:

@@ -33,7 +33,7 @@ func (vs *voters) collect(ctx context.Context, onlyJoined bool) (all []vote) {
 	}
 	wg.Wait()
 	if onlyJoined {
-		all = slices.DeleteFunc(all, func(o vote) bool { return !o.joined && o.status != voteSilent && o.status != voteAbsent })
+		all = slices.DeleteFunc(all, func(o vote) bool { return o.hasAnswered() && !o.joined })
 	}
 	return all
 }
@@ -42,7 +42,9 @@ func (vs *voters) collect(ctx context.Context, onlyJoined bool) (all []vote) {
 // node's.
 func (vs *voters) otherNodes() (others []Node) {
 	for _, n := range slices.Concat(vs.topology.registeredNodes(), vs.topology.list.nodes()) {
-		if _, known := findNode(others, n.Name); !n.Self && !n.Legacy && n.Name != vs.name && !known {
+		_, isDuplicate := findNode(others, n.Name)
+		hasOwnName := n.Self || n.Name == vs.name
+		if !isDuplicate && !hasOwnName && !n.Legacy {
 			others = append(others, n)
 		}
 	}
@@ -53,68 +55,83 @@ func (vs *voters) otherNodes() (others []Node) {
 // if the named node is in the registry. If an untrusted certificate prevents the link, the named
 // node cannot say whether it owns keys. It is then assumed to own keys if it is registered.
 func (vs *voters) requestVote(ctx context.Context, name string, registered bool) vote {
-	o := vote{name: name}
 	l := vs.links.To(name)
 	if l == nil {
-		return o
+		return vote{name: name, status: voteSilent}
 	}
 	if l.Up() {
-		h, _ := l.Hello()
-		o.joined, o.status = h.Joined, voteAccept
-		reachError, err := l.AskReachable(ctx)
-		switch {
-		case err != nil:
-			o.status, o.reason = voteSilent, err
-		case reachError != "":
-			o.status, o.reason = voteNoInboundRoute, fmt.Errorf("node %s: %s: see advertise_admin", name, reachError)
-		}
-		return o
+		return askLinkedNode(ctx, l)
 	}
+
 	// If expired certificates prevent the link, the other node normally counts as absent, so that
 	// this node can start without it. That does not apply to a registered node: it is serving, and
 	// this node would only take keys away from it.
 	if l.Expired() && !registered {
-		o.status = voteAbsent
-		return o
+		return vote{name: name, status: voteAbsent}
 	}
+
 	if reason, joined := l.Refused(); reason != nil {
+		// The refusing node is itself kept out of the cluster, and is waiting in case the nodes that
+		// refused it are only restarting. This node may be one of them, back from its restart. Ignore
+		// the refusal, or the node that was kept out would take over.
 		if l.RefusedByExcludedNode() && !vs.isExcluded() {
-			// The refusing node is itself kept out of the cluster, and is waiting in case the nodes
-			// that refused it are only restarting. This node may be one of them, back from its
-			// restart. Ignore the refusal, or the node that was kept out would take over.
-			o.status = voteAbsent
-			return o
+			return vote{name: name, status: voteAbsent}
 		}
-		o.status, o.reason = voteRefuse, fmt.Errorf("node %s: %w", name, reason)
-		o.joined = joined || registered && l.Untrusted()
-		return o
+		isAssumedOwner := registered && l.Untrusted()
+		return refusingVote(name, joined || isAssumedOwner, reason)
 	}
+
+	if l.Absent() {
+		return vote{name: name, status: voteAbsent}
+	}
+	if vs.links.HasLinkFrom(name) {
+		joined := slices.ContainsFunc(vs.links.AcceptedHellos(), func(h link.Hello) bool { return h.Name == name && h.Joined })
+		return vote{name: name, joined: joined, status: voteNoOutboundRoute, reason: fmt.Errorf("node %s: %w", name, l.Err())}
+	}
+	return vote{name: name, status: voteSilent}
+}
+
+// askLinkedNode returns the vote of the peer of l, which depends on whether it can dial this node.
+func askLinkedNode(ctx context.Context, l *link.Link) vote {
+	h, _ := l.Hello()
+	o := vote{name: l.Name(), joined: h.Joined, status: voteAccept}
+
+	reachError, err := l.AskReachable(ctx)
 	switch {
-	case l.Absent():
-		o.status = voteAbsent
-	case vs.links.HasLinkFrom(name):
-		o.status, o.reason = voteNoOutboundRoute, fmt.Errorf("node %s: %w", name, l.Err())
-		o.joined = slices.ContainsFunc(vs.links.AcceptedHellos(), func(h link.Hello) bool { return h.Name == name && h.Joined })
+	case err != nil:
+		o.status, o.reason = voteSilent, err
+	case reachError != "":
+		o.status, o.reason = voteNoInboundRoute, fmt.Errorf("node %s: %s: see advertise_admin", o.name, reachError)
 	}
 	return o
+}
+
+func refusingVote(name string, joined bool, reason error) vote {
+	return vote{name: name, joined: joined, status: voteRefuse, reason: fmt.Errorf("node %s: %w", name, reason)}
 }
 
 // fromLinks returns, for each other node, whether it accepts or refuses this node. It derives
 // the result from the state of the links and sends no requests.
 func (vs *voters) fromLinks() (all []vote) {
 	for _, n := range vs.otherNodes() {
-		o := vote{name: n.Name}
-		if l := vs.links.To(n.Name); l != nil && l.Up() {
-			h, _ := l.Hello()
-			o.joined, o.status = h.Joined, voteAccept
-		} else if l != nil {
-			if reason, joined := l.Refused(); reason != nil {
-				o.joined, o.status, o.reason = joined, voteRefuse, fmt.Errorf("node %s: %w", n.Name, reason)
-			}
-		}
-		all = append(all, o)
+		all = append(all, vs.fromLink(n.Name))
 	}
 	return all
+}
+
+func (vs *voters) fromLink(name string) vote {
+	l := vs.links.To(name)
+	if l == nil {
+		return vote{name: name, status: voteSilent}
+	}
+	if l.Up() {
+		h, _ := l.Hello()
+		return vote{name: name, joined: h.Joined, status: voteAccept}
+	}
+	if reason, joined := l.Refused(); reason != nil {
+		return refusingVote(name, joined, reason)
+	}
+	return vote{name: name, status: voteSilent}
 }
 
 // A node is excluded, or kept out, if nodes that own keys refuse it. An excluded node must not take
@@ -122,21 +139,36 @@ func (vs *voters) fromLinks() (all []vote) {
 // because its settings differ. It therefore waits until they have been gone for takeoverBeats.
 // During this wait, other nodes ignore its refusals.
 
-// updateLastRefusal sets voters.lastRefusal to the current time if a node that owns keys refuses
-// this node. Once lastRefusal is set, a refusal by a node without keys updates it too, because that
-// node may be a former owner that is restarting. After takeoverBeats heartbeat intervals without a
-// refusal, updateLastRefusal resets lastRefusal to nil.
+// updateLastRefusal begins, prolongs or ends the exclusion of this node. A refusal by a node without
+// keys prolongs it, because that node may be a former owner that is restarting.
+//
+//	Refused by                          | Not excluded | Excluded
+//	a node that owns keys               | begin        | prolong
+//	another node that is not excluded   | nothing      | prolong
+//	nobody, or only by an excluded node | nothing      | end after takeoverBeats
 func (vs *voters) updateLastRefusal() {
-	owner, other := false, false
+	byOwner, byOther := false, false
 	for _, l := range vs.links.All() {
 		reason, joined := l.Refused()
-		owner = owner || reason != nil && joined
-		other = other || reason != nil && !l.RefusedByExcludedNode()
+		if reason == nil {
+			continue
+		}
+		if joined {
+			byOwner = true
+		}
+		if !l.RefusedByExcludedNode() {
+			byOther = true
+		}
 	}
-	switch now, last := time.Now(), vs.lastRefusal.Load(); {
-	case owner || other && last != nil:
+
+	now, last := time.Now(), vs.lastRefusal.Load()
+	isExcluded := last != nil
+	switch {
+	case byOwner:
 		vs.lastRefusal.Store(&now)
-	case last != nil && now.Sub(*last) >= takeoverBeats*vs.beat:
+	case isExcluded && byOther:
+		vs.lastRefusal.Store(&now)
+	case isExcluded && now.Sub(*last) >= takeoverBeats*vs.beat:
 		vs.lastRefusal.Store(nil)
 	}
 }

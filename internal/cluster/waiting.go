@@ -107,12 +107,19 @@ func (w *waitingPushes) holdsKeyOf(pushes []message.Push) bool {
 	return slices.ContainsFunc(pushes, func(p message.Push) bool { return w.keys[p.Key] > 0 })
 }
 
+// stop makes all further calls of add fail.
+func (w *waitingPushes) stop() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stopped = true
+}
+
 // takeArrived adds the new batches to queue, and returns it in the order in which the callers have
 // started the pushes. Pushes that return from a broken link are older than those that already wait.
-func (w *waitingPushes) takeArrived(queue []*ownerBatch, stop bool) []*ownerBatch {
+func (w *waitingPushes) takeArrived(queue []*ownerBatch) []*ownerBatch {
 	w.mu.Lock()
 	arrived := w.arrived
-	w.arrived, w.stopped = nil, stop
+	w.arrived = nil
 	w.mu.Unlock()
 	if len(arrived) > 0 {
 		queue = append(queue, arrived...)
@@ -123,15 +130,21 @@ func (w *waitingPushes) takeArrived(queue []*ownerBatch, stop bool) []*ownerBatc
 
 // wait lets the pushes of p wait for their owner. It returns an error if they cannot wait.
 func (k *Keys) wait(p *ownerBatch) error {
-	l := p.view.links[p.owner]
-	switch {
-	case p.view.ring == nil && time.Since(k.topology.started) > k.topology.maxPushWait:
+	// This node has had enough time to learn of an owner.
+	if p.view.ring == nil && time.Since(k.topology.started) > k.topology.maxPushWait {
 		return errNoNodes
+	}
 	// The registry would have removed a dead node by now, so the owner is alive and cut off from
 	// this node. Waiting would only tie up the connections of the backends.
-	case l != nil && l.DownFor() > 2*k.topology.maxPushWait, p.hasLeft():
+	if l := p.view.links[p.owner]; l != nil && l.DownFor() > 2*k.topology.maxPushWait {
 		return p.unreachableError()
-	case !k.waiting.add(p):
+	}
+	// Nobody needs the result any more.
+	if p.hasLeft() {
+		return p.unreachableError()
+	}
+
+	if hadRoom := k.waiting.add(p); !hadRoom {
 		return fmt.Errorf("%w, and no more pushes can wait for it", p.unreachableError())
 	}
 	return nil
@@ -142,13 +155,14 @@ func (k *Keys) runWaiting(ctx context.Context) {
 	var queue []*ownerBatch
 	var refresh pace.Throttle
 	for ctx.Err() == nil {
-		queue = k.waiting.takeArrived(queue, false)
+		queue = k.waiting.takeArrived(queue)
 		v, before := k.topology.view.Load(), len(queue)
 		if slices.ContainsFunc(queue, func(p *ownerBatch) bool { return p.hasMovedUnstored(v) }) {
 			k.awaitSettled(ctx, v)
-			queue = k.waiting.takeArrived(queue, false)
+			queue = k.waiting.takeArrived(queue)
 		}
-		queue = k.releaseWaiting(v, queue, false)
+
+		queue = k.releaseWaiting(v, queue)
 		switch {
 		case len(queue) == 0:
 			queue = nil
@@ -156,49 +170,72 @@ func (k *Keys) runWaiting(ctx context.Context) {
 			case <-k.waiting.added:
 			case <-ctx.Done():
 			}
-		case len(queue) == before:
+		case len(queue) == before: // No batch could be released.
 			if refresh.Allow(waitingRefreshInterval) {
 				k.topology.refreshRegistry()
 			}
 			sleep.For(ctx, waitingPollInterval)
 		}
 	}
-	k.releaseWaiting(k.topology.view.Load(), k.waiting.takeArrived(queue, true), true)
+
+	k.waiting.stop()
+	k.failWaiting(k.waiting.takeArrived(queue))
 }
 
 // releaseWaiting starts the batches whose owners can be reached, and fails those that may not wait
-// any longer. It returns the others.
-func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch, isStopping bool) []*ownerBatch {
+// any longer. It returns the others. The first matching row applies:
+//
+//	The cluster refuses this node            | fail
+//	The caller has left                      | fail
+//	The owner can be reached                 | start
+//	The batch has waited for maxPushWait     | fail
+//	Any other case                           | keep waiting
+func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch) (stillWaiting []*ownerBatch) {
 	now := time.Now()
 	// An owner that returns during this pass must not get a later push before an earlier one.
 	unreachable := map[string]bool{}
 	var posted channel.SinkSet
 
-	queue = slices.DeleteFunc(splitAgain(v, queue), func(p *ownerBatch) bool {
+	queue = splitAgain(v, queue)
+	stillWaiting = queue[:0]
+	for _, p := range queue {
 		if !v.reaches(p.owner) {
 			unreachable[p.owner] = true
 		}
 
-		err := k.refusalError()
-		hasTimedOut := unreachable[p.owner] && now.Sub(p.started) >= k.topology.maxPushWait
-		mustFail := isStopping || p.hasLeft() || hasTimedOut
-		if err == nil && mustFail {
-			err = p.unreachableError()
-		}
-		if err == nil && unreachable[p.owner] {
+		switch refusal := k.refusalError(); {
+		case refusal != nil:
+			posted |= k.release(p, refusal)
+		case p.hasLeft():
+			posted |= k.release(p, p.unreachableError())
+		case !unreachable[p.owner]:
+			posted |= k.release(p, nil)
+		case now.Sub(p.started) >= k.topology.maxPushWait:
+			posted |= k.release(p, p.unreachableError())
+		default:
 			p.noteWait()
-			return false
+			stillWaiting = append(stillWaiting, p)
+			continue
 		}
 
-		posted |= k.release(p, err)
-		if !isStopping && k.IsFull() {
+		if k.IsFull() {
 			k.Flush(posted)
 			k.AwaitRoom()
 		}
-		return true
-	})
+	}
+
+	clear(queue[len(stillWaiting):]) // The array must not keep the released pushes in memory.
 	k.Flush(posted)
-	return queue
+	return stillWaiting
+}
+
+// failWaiting fails all batches of queue, because this node stops.
+func (k *Keys) failWaiting(queue []*ownerBatch) {
+	var posted channel.SinkSet
+	for _, p := range splitAgain(k.topology.view.Load(), queue) {
+		posted |= k.release(p, cmp.Or(k.refusalError(), p.unreachableError()))
+	}
+	k.Flush(posted)
 }
 
 // splitAgain returns the batches of queue, divided among the owners that their keys have in v.
