@@ -58,11 +58,14 @@ func (g ChargedGroups) ReadPending(ctx context.Context, key, group, consumer str
 // ClaimPending implements store.Groups. Only a forced claim can add pending entries.
 func (g ChargedGroups) ClaimPending(ctx context.Context, c message.PendingClaim, ids []int64) ([]message.Message, error) {
 	claimed, err := g.Groups.ClaimPending(ctx, c, ids)
-	g.Limiter.ChargeRead(g.Owner, &message.GroupRead{Key: c.Key, Group: c.Group, Consumer: c.Consumer, NoAck: !c.Force}, claimed)
+	addsNoEntries := !c.Force
+	read := message.GroupRead{Key: c.Key, Group: c.Group, Consumer: c.Consumer, NoAck: addsNoEntries}
+	g.Limiter.ChargeRead(g.Owner, &read, claimed)
 	return claimed, err
 }
 
-// AutoClaim implements store.Groups.
+// AutoClaim implements store.Groups. It adds no pending entries, so it costs as much as a read with
+// NoAck.
 func (g ChargedGroups) AutoClaim(ctx context.Context, c message.PendingClaim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error) {
 	claimed, gone, next, err = g.Groups.AutoClaim(ctx, c, from, count)
 	g.Limiter.ChargeRead(g.Owner, &message.GroupRead{Key: c.Key, Group: c.Group, Consumer: c.Consumer, NoAck: true}, claimed)

@@ -23,6 +23,9 @@ const (
 // sampleID identifies an object. Its first 8 bytes also decide whether the object is sampled.
 type sampleID [16]byte
 
+// fraction returns the first 8 bytes of id as a number that is evenly distributed between 0 and 1.
+func (id sampleID) fraction() float64 { return float64(binary.BigEndian.Uint64(id[:])) / (1 << 64) }
+
 // sample is an object that stands for Weight bytes of similar objects. It is saved as JSON.
 type sample struct {
 	Owner  Owner
@@ -36,7 +39,7 @@ type sample struct {
 	created time.Time
 	isLocal bool // this node has taken the sample
 
-	// Only the goroutine of keeper.run uses these fields, and Place.
+	// Only the goroutine of the keeper uses these fields, and Place.
 	isSaved  bool
 	isSeen   bool      // the object has been found in the store
 	examined time.Time // when the store was last asked for the object
@@ -75,33 +78,47 @@ func newLedger() *ledger {
 // charge samples an object of a canonical owner, and returns the bytes that it has added.
 func (l *ledger) charge(owner Owner, o *Object) int64 {
 	id, quantum := l.identify(&o.place), l.quantum.Load()
-	if float64(binary.BigEndian.Uint64(id[:]))/(1<<64)*float64(quantum) >= float64(o.bytes) {
+	isSampled := id.fraction()*float64(quantum) < float64(o.bytes)
+	if !isSampled {
 		return 0
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.samples[id] != nil {
-		return 0
+		return 0 // The object has been charged before.
 	}
 	s := &sample{
-		Owner: owner, Kind: o.kind, Key: o.key, Bytes: int64(o.bytes), Weight: max(int64(o.bytes), quantum), Place: o.place,
-		id: id, created: time.Now(), isLocal: true,
+		Owner:   owner,
+		Kind:    o.kind,
+		Key:     o.key,
+		Bytes:   int64(o.bytes),
+		Weight:  max(int64(o.bytes), quantum),
+		Place:   o.place,
+		id:      id,
+		created: time.Now(),
+		isLocal: true,
 	}
 	l.samples[id] = s
 	l.countLocked(s, s.created)
 	return s.Weight
 }
 
-// identify returns the ID of the object at p.
+// identify returns the ID of the object at p: a salted hash of a named place, and otherwise a random
+// number.
 func (l *ledger) identify(p *place) (id sampleID) {
 	if !p.isNamed() {
 		binary.BigEndian.PutUint64(id[:], mathrand.Uint64())
 		binary.BigEndian.PutUint64(id[8:], mathrand.Uint64())
 		return id
 	}
-	b := binary.AppendVarint(binary.AppendVarint(make([]byte, 0, 256), p.From), p.To)
+
+	b := make([]byte, 0, 256)
+	b = binary.AppendVarint(b, p.From)
+	b = binary.AppendVarint(b, p.To)
 	for _, part := range [...]string{*l.salt.Load(), string(p.Form), p.Key, string(p.Set), string(p.Name)} {
-		b = append(binary.AppendUvarint(b, uint64(len(part))), part...)
+		b = binary.AppendUvarint(b, uint64(len(part)))
+		b = append(b, part...)
 	}
 	sum := sha256.Sum256(b)
 	return sampleID(sum[:len(id)])
@@ -111,6 +128,7 @@ func (l *ledger) identify(p *place) (id sampleID) {
 // weight, so that a single old sample cannot take an innocent user to the limit.
 func (l *ledger) weigh(s *sample) int64 { return max(s.Bytes, min(s.Weight, 2*l.quantum.Load())) }
 
+// countLocked adds s to the total, and to the account of its owner.
 func (l *ledger) countLocked(s *sample, now time.Time) {
 	a := l.accounts[s.Owner]
 	if a == nil {
@@ -139,15 +157,24 @@ func (l *ledger) update(change func(samples map[sampleID]*sample)) {
 	}
 }
 
-// holdings returns the bytes that a canonical owner has stored in all, those of one kind, and those
-// that other nodes may not know yet.
-func (l *ledger) holdings(owner Owner, kind Kind) (total, ofKind, recent int64) {
+// recount computes the accounts again, because they also depend on the time and on the quantum.
+func (l *ledger) recount() { l.update(func(map[sampleID]*sample) {}) }
+
+// holdings says how many bytes an owner has stored.
+type holdings struct {
+	total  int64
+	ofKind int64 // the part of total that has one kind
+	recent int64 // the part of total that other nodes may not know yet
+}
+
+// holdingsOf returns the holdings of a canonical owner, with those of the given kind.
+func (l *ledger) holdingsOf(owner Owner, kind Kind) holdings {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if a := l.accounts[owner]; a != nil {
-		return a.total, a.byKind[kind], a.recent
+		return holdings{total: a.total, ofKind: a.byKind[kind], recent: a.recent}
 	}
-	return 0, 0, 0
+	return holdings{}
 }
 
 // totalBytes returns the bytes that all clients have stored.

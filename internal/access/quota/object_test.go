@@ -67,14 +67,14 @@ func TestObjectsAreLookedUpInTheStore(t *testing.T) {
 		"acknowledged entries":           {place{Form: formPending, From: 5, To: 6}, filled, false},
 		"a form of a later version":      {place{Form: "later"}, emptied, true},
 	} {
-		if got, err := tt.place.exists(t.Context(), tt.store); got != tt.want || err != nil {
-			t.Errorf("%s: exists = %t, %v, want %t", name, got, err, tt.want)
+		if got, err := tt.place.lookUp(t.Context(), tt.store); got.exists != tt.want || err != nil {
+			t.Errorf("%s: the object exists: %t (%v), want %t", name, got.exists, err, tt.want)
 		}
 	}
 
 	for _, f := range []form{formMessage, formRecord, formStream, formItem, formGroup, formConsumer, formPending} {
 		p := place{Form: f}
-		if _, err := p.exists(t.Context(), fixedStore{err: store.ErrUnavailable}); !errors.Is(err, store.ErrUnavailable) {
+		if _, err := p.lookUp(t.Context(), fixedStore{err: store.ErrUnavailable}); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("looking for a %s in a failing store returns %v, want the store's error", f, err)
 		}
 	}

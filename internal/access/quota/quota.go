@@ -100,6 +100,8 @@ type Publish struct {
 
 func (p *Publish) owner() Owner { return Owner{User: p.User, Address: p.Address}.canonical() }
 
+func (p *Publish) isStored() bool { return p.Expire > 0 }
+
 // Limiter decides which writes of clients are accepted. It is safe for concurrent use.
 type Limiter struct {
 	cfg     Config
@@ -123,9 +125,19 @@ type Limiter struct {
 
 // New returns a limiter. It keeps no reserve until Load or Run is called.
 func New(cfg Config) *Limiter {
-	l := &Limiter{cfg: cfg, seed: maphash.MakeSeed(), started: time.Now(), ledger: newLedger(), refusedAt: map[Owner]time.Time{}}
+	l := &Limiter{
+		cfg:       cfg,
+		seed:      maphash.MakeSeed(),
+		started:   time.Now(),
+		ledger:    newLedger(),
+		refusedAt: map[Owner]time.Time{},
+	}
 	l.report.Store(&Report{})
-	l.keeper = newKeeper(l, func() bool { return !peers.IsSingle(cfg.Nodes) || len(cfg.Nodes.Others()) > 0 })
+
+	// Even a single node shares its store while a second process takes over from it.
+	sharesStore := func() bool { return !peers.IsSingle(cfg.Nodes) || len(cfg.Nodes.Others()) > 0 }
+	l.keeper = newKeeper(l, sharesStore)
+
 	l.accepted = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "gopush_client_publishes_total",
 		Help: "Publish requests from clients that were not refused by a limit on their rate or on their space in the store.",
@@ -167,16 +179,19 @@ func (l *Limiter) Admit(p Publish) error {
 
 // chargePublish charges everything that a message adds to the store.
 func (l *Limiter) chargePublish(p *Publish, wakeAfter time.Duration) {
-	if p.Expire == 0 {
+	if !p.isStored() {
 		if l.cfg.IsShared {
 			l.Charge(p.owner(), claimObject(p.Key))
 		}
 		return
 	}
-	l.Charge(p.owner(), messageObject(p.Key, messageOverhead+p.Bytes, p.Expire), keyRecord(Messages, p.Key), keyStream(p.Key))
-	l.chargeIndexEntry(p.owner(), Messages, p.Key)
+
+	owner := p.owner()
+	l.Charge(owner, messageObject(p.Key, messageOverhead+p.Bytes, p.Expire), keyRecord(Messages, p.Key), keyStream(p.Key))
+	l.chargeIndexEntry(owner, Messages, p.Key)
 	if wakeAfter > 0 {
-		l.Charge(p.owner(), Timed(Deadlines, p.Key, len(p.Key), wakeAfter), wakeUpObject(p.Key, wakeAfter))
+		deadline := Timed(Deadlines, p.Key, len(p.Key), wakeAfter)
+		l.Charge(owner, deadline, wakeUpObject(p.Key, wakeAfter))
 	}
 }
 
@@ -201,38 +216,48 @@ func (l *Limiter) ChargeAdditions(owner Owner, push *message.Push, n int) {
 	}
 }
 
+// admit checks the rates and then the space for p. If both allow p, it counts p against them.
 func (l *Limiter) admit(p Publish, limits Limits) error {
-	id, cost := l.clientID(p), p.Bytes+len(p.Key)+messageOverhead
+	id := l.clientID(p)
 	if own := limits.Namespaces.For(p.Key).PublishLimits; own.From.IsSet {
 		limits.Rate, limits.Bytes = own.Rate, own.Bytes
 		id = maphash.Comparable(l.seed, clientInNamespace{id, own.From.Prefix})
 	}
+	cost := p.Bytes + len(p.Key) + messageOverhead
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	u := l.clients.get(id).drained(time.Since(l.started), limits)
-	charged, err := u.add(cost, limits)
-	if err == nil && p.Expire > 0 {
-		err = l.useSpaceLocked(p.owner(), int64(cost), limits)
-	} else if err == nil && l.cfg.IsShared {
-		err = l.checkShareLocked(p.owner(), Claims, 0, limits)
+	used := l.clients.get(id).drained(time.Since(l.started), limits)
+	usedWithMessage, err := used.add(cost, limits)
+	if err == nil {
+		err = l.useSpaceLocked(&p, int64(cost), limits)
 	}
 	if err == nil {
-		u = charged
+		used = usedWithMessage
 	}
-	if limits.Rate > 0 || limits.Bytes > 0 {
-		// Store the usage even after a refusal, so that a client that keeps trying is remembered.
-		l.clients.put(id, u)
+
+	// Store the usage even after a refusal, so that a client that keeps trying is remembered.
+	hasRates := limits.Rate > 0 || limits.Bytes > 0
+	if hasRates {
+		l.clients.put(id, used)
 	}
 	return err
 }
 
-// useSpaceLocked subtracts a message of n bytes from the free space, unless the owner may not store
-// it.
-func (l *Limiter) useSpaceLocked(owner Owner, n int64, limits Limits) error {
+// useSpaceLocked subtracts the message p, which takes n bytes if it is stored, from the free space.
+// It fails if the client may not use that space.
+func (l *Limiter) useSpaceLocked(p *Publish, n int64, limits Limits) error {
+	if !p.isStored() {
+		if l.cfg.IsShared { // Such a store still keeps a claim for the key.
+			return l.checkShareLocked(p.owner(), Claims, 0, limits)
+		}
+		return nil
+	}
+
 	if err := l.space.check(limits.Reserve, n); err != nil {
 		return err
 	}
-	if err := l.checkShareLocked(owner, Messages, n, limits); err != nil {
+	if err := l.checkShareLocked(p.owner(), Messages, n, limits); err != nil {
 		return err
 	}
 	l.space.admitted += n

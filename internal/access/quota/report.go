@@ -67,13 +67,16 @@ func (l *Limiter) newReport(store, space spaceEstimate, limits Limits) *Report {
 		r.Share = l.shareLocked(limits)
 		l.mu.Unlock()
 	}
-	samples, least := l.ledger.list(), minListedQuanta*l.ledger.quantum.Load()
+
+	samples := l.ledger.list()
 	byOwner, byKey := map[Owner]int64{}, map[string]int64{}
 	for _, s := range samples {
 		byOwner[s.Owner] += l.ledger.weigh(s)
 		byKey[s.Key] += l.ledger.weigh(s)
 	}
-	delete(byKey, "")
+	delete(byKey, "") // These samples belong to no key.
+
+	least := minListedQuanta * l.ledger.quantum.Load()
 	for _, key := range largest(byKey, least) {
 		r.Keys = append(r.Keys, KeyUse{key, byKey[key]})
 	}
@@ -83,8 +86,10 @@ func (l *Limiter) newReport(store, space spaceEstimate, limits Limits) *Report {
 	return r
 }
 
+// useOf sums up the samples of one owner.
 func (l *Limiter) useOf(owner Owner, samples []*sample) OwnerUse {
-	use, byKey := OwnerUse{Owner: owner, Kinds: map[Kind]int64{}, AtLimit: l.isAtLimit(owner)}, map[string]int64{}
+	use := OwnerUse{Owner: owner, Kinds: map[Kind]int64{}, AtLimit: l.isAtLimit(owner)}
+	byKey := map[string]int64{}
 	for _, s := range samples {
 		if s.Owner == owner {
 			n := l.ledger.weigh(s)
@@ -93,7 +98,9 @@ func (l *Limiter) useOf(owner Owner, samples []*sample) OwnerUse {
 			byKey[s.Key] += n
 		}
 	}
-	if keys := largest(byKey, use.Bytes/2+1); len(keys) > 0 {
+
+	moreThanHalf := use.Bytes/2 + 1
+	if keys := largest(byKey, moreThanHalf); len(keys) > 0 {
 		use.Key = keys[0]
 	}
 	return use

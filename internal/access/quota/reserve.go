@@ -34,10 +34,17 @@ func (s *spaceEstimate) room(reserve int) int64 {
 
 // check returns ErrReserve or ErrTotal if less than the reserve is free after n more bytes.
 func (s *spaceEstimate) check(reserve int, n int64) error {
-	switch {
-	case reserve == 0 && !s.isTotal || s.capacity == 0 || s.room(reserve) >= n:
+	// Limits.Total holds even without a reserve.
+	isLimited := reserve != 0 || s.isTotal
+	isSizeKnown := s.capacity != 0
+	if !isLimited || !isSizeKnown {
 		return nil
-	case s.isTotal:
+	}
+
+	if s.room(reserve) >= n {
+		return nil
+	}
+	if s.isTotal {
 		return ErrTotal
 	}
 	return ErrReserve
@@ -57,14 +64,8 @@ func (l *Limiter) Load(ctx context.Context) {
 func (l *Limiter) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() {
-		for range sleep.NowAndTicks(ctx, syncInterval) {
-			l.logSync(l.keeper.sync(ctx))
-		}
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), syncInterval)
-		defer cancel()
-		l.logSync(l.keeper.save(last))
-	})
+	wg.Go(func() { l.maintainLedger(ctx) })
+
 	before := &Report{}
 	for range sleep.NowAndTicks(ctx, measureInterval) {
 		l.forgetRefusals()
@@ -74,10 +75,23 @@ func (l *Limiter) Run(ctx context.Context) {
 	}
 }
 
+// maintainLedger keeps the ledger in step with the store until ctx ends, and then saves the last
+// samples.
+func (l *Limiter) maintainLedger(ctx context.Context) {
+	for range sleep.NowAndTicks(ctx, syncInterval) {
+		l.logSync(l.keeper.sync(ctx))
+	}
+
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), syncInterval)
+	defer cancel()
+	l.logSync(l.keeper.save(last))
+}
+
 // logChanges logs when all clients, or one of them, reach a limit.
 func (l *Limiter) logChanges(before, now *Report) {
 	switch {
 	case errors.Is(now.Refusal, before.Refusal):
+		// Nothing has changed.
 	case now.Refusal == nil:
 		l.cfg.Log.Info("clients can publish again")
 	case errors.Is(now.Refusal, ErrTotal):
@@ -87,7 +101,8 @@ func (l *Limiter) logChanges(before, now *Report) {
 			"free", now.Free, "capacity", now.Capacity)
 	}
 	for _, use := range now.AtLimit() {
-		if !slices.ContainsFunc(before.AtLimit(), func(u OwnerUse) bool { return u.Owner == use.Owner }) {
+		wasAtLimit := slices.ContainsFunc(before.AtLimit(), func(u OwnerUse) bool { return u.Owner == use.Owner })
+		if !wasAtLimit {
 			l.cfg.Log.Warn("a client has used up its share of the store", "client", use.Owner, "bytes", use.Bytes, "share", now.Share)
 		}
 	}
@@ -108,11 +123,13 @@ func (l *Limiter) measure() {
 	space := l.applyTotal(store, limits)
 	l.others.Store(int64(len(l.cfg.Nodes.Others())))
 	l.ledger.setCapacity(cmp.Or(space.capacity, assumedCapacity))
+
 	l.mu.Lock()
 	admitted := l.space.admitted
 	l.space = space
 	l.space.admittedBefore = admitted
 	l.mu.Unlock()
+
 	l.report.Store(l.newReport(store, space, limits))
 }
 
@@ -122,9 +139,12 @@ func (l *Limiter) applyTotal(store spaceEstimate, limits Limits) spaceEstimate {
 	if limits.Total == 0 || limits.Reserve == 100 {
 		return store
 	}
+
 	total := spaceEstimate{capacity: limits.Total * 100 / int64(100-limits.Reserve), isTotal: true}
 	total.free = max(total.capacity-l.ledger.totalBytes(), 0)
-	if store.capacity > 0 && store.room(limits.Reserve) < total.room(limits.Reserve) {
+
+	isStoreTighter := store.capacity > 0 && store.room(limits.Reserve) < total.room(limits.Reserve)
+	if isStoreTighter {
 		return store
 	}
 	return total

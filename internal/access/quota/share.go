@@ -16,8 +16,10 @@ const (
 	// A user with little data never has that many samples by chance.
 	minShareQuanta = 16
 
-	// An owner is reported for refusalMemory after a refusal. At most maxRefused owners are remembered.
-	refusalMemory, maxRefused = time.Minute, 100
+	// refusalMemory is how long an owner is reported after a refusal.
+	refusalMemory = time.Minute
+	// maxRefused limits the owners whose refusals are remembered.
+	maxRefused = 100
 )
 
 // Check returns ErrShare, ErrReserve or ErrTotal if the owner may not add data of the given kind
@@ -52,8 +54,10 @@ func (l *Limiter) Charge(owner Owner, objects ...Object) {
 		return
 	}
 	for i := range objects {
-		// The estimate of the free space already includes published messages.
-		if added := l.ledger.charge(owner.canonical(), &objects[i]); added > 0 && objects[i].place.Form != formMessage {
+		added := l.ledger.charge(owner.canonical(), &objects[i])
+
+		// Admit has already subtracted published messages from the free space.
+		if added > 0 && objects[i].place.Form != formMessage {
 			l.mu.Lock()
 			l.space.admitted += added
 			l.mu.Unlock()
@@ -62,14 +66,9 @@ func (l *Limiter) Charge(owner Owner, objects ...Object) {
 }
 
 // checkShareLocked returns ErrShare if n more bytes would take a canonical owner above the share.
+// It remembers such a refusal for the report.
 func (l *Limiter) checkShareLocked(owner Owner, kind Kind, n int64, limits Limits) error {
-	total, ofKind, recent := l.ledger.holdings(owner, kind)
-	if limits.Reserve == 0 || total == 0 || kind != Messages && ofKind < l.minShare() {
-		return nil
-	}
-	// The owner may have stored as much through each other node, which this node does not know yet.
-	n += max(recent-l.minShare()/2, 0) * l.others.Load()
-	if total+n <= l.shareLocked(limits) {
+	if l.fitsShareLocked(owner, kind, n, limits) {
 		return nil
 	}
 	if _, isKnown := l.refusedAt[owner]; isKnown || len(l.refusedAt) < maxRefused {
@@ -78,10 +77,35 @@ func (l *Limiter) checkShareLocked(owner Owner, kind Kind, n int64, limits Limit
 	return ErrShare
 }
 
+// fitsShareLocked reports whether a canonical owner may add n bytes of the given kind.
+func (l *Limiter) fitsShareLocked(owner Owner, kind Kind, n int64, limits Limits) bool {
+	// Without a reserve there are no shares.
+	if limits.Reserve == 0 {
+		return true
+	}
+
+	// The first object of an owner may have any size.
+	held := l.ledger.holdingsOf(owner, kind)
+	if held.total == 0 {
+		return true
+	}
+
+	// An owner needs a little of the other kinds to receive messages, even if the share is used up.
+	if kind != Messages && held.ofKind < l.minShare() {
+		return true
+	}
+
+	// What the owner has just stored through this node, it may also have stored through each other
+	// node, which this node does not know yet. A few samples do not count, because they may be chance.
+	unknown := max(held.recent-l.minShare()/2, 0) * l.others.Load()
+	return held.total+unknown+n <= l.shareLocked(limits)
+}
+
 // shareLocked returns how many bytes one owner may have: half of what clients can still store. An
 // owner thus gets at most a third of the space for clients, a second one a third of the rest, and so
 // on. Space remains for others even if the ledger underestimates an owner several times over.
 func (l *Limiter) shareLocked(limits Limits) int64 {
+	// Without a known capacity, the share is a quarter of a store that is assumed to be large enough.
 	if l.space.capacity == 0 {
 		return max(assumedCapacity, l.ledger.totalBytes()) / 4
 	}
@@ -93,11 +117,21 @@ func (l *Limiter) minShare() int64 { return minShareQuanta * l.ledger.quantum.Lo
 // isAtLimit reports whether a canonical owner has nearly used up the share, or was refused recently.
 func (l *Limiter) isAtLimit(owner Owner) bool {
 	limits := l.cfg.Limits()
-	total, _, _ := l.ledger.holdings(owner, "")
+	if limits.Reserve == 0 {
+		return false
+	}
+	total := l.ledger.holdingsOf(owner, "").total
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	isNearShare := total > l.shareLocked(limits)/5*4
+	if isNearShare {
+		return true
+	}
+
+	// One large message can be refused to an owner who has almost nothing.
 	_, wasRefused := l.refusedAt[owner]
-	return limits.Reserve > 0 && (total > l.shareLocked(limits)/5*4 || wasRefused && total > l.minShare()/2)
+	return wasRefused && total > l.minShare()/2
 }
 
 // forgetRefusals forgets the refusals that are older than refusalMemory.
@@ -110,20 +144,21 @@ func (l *Limiter) forgetRefusals() {
 // ForgetUser removes the samples that name a user from the store, for erasing the user. Other nodes
 // forget them within a minute.
 func (l *Limiter) ForgetUser(ctx context.Context, user string) error {
-	isOthers := func(s *sample) bool { return s.Owner.User != user }
 	if l == nil || user == "" {
 		return nil
 	}
+
 	l.ledger.update(func(samples map[sampleID]*sample) {
-		maps.DeleteFunc(samples, func(_ sampleID, s *sample) bool { return !isOthers(s) })
+		maps.DeleteFunc(samples, func(_ sampleID, s *sample) bool { return s.Owner.User == user })
 	})
+
 	_, err := store.RemoveDurably(ctx, l.cfg.Store, sampleSet, func() (int, error) {
 		stored, err := readSamples(ctx, l.cfg.Store, "")
 		if err != nil {
 			return 0, err
 		}
-		stored = slices.DeleteFunc(stored, isOthers)
-		return len(stored), deleteSamples(ctx, l.cfg.Store, stored)
+		ofUser := slices.DeleteFunc(stored, func(s *sample) bool { return s.Owner.User != user })
+		return len(ofUser), deleteSamples(ctx, l.cfg.Store, ofUser)
 	})
 	return err
 }

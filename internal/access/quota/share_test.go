@@ -235,7 +235,7 @@ func FuzzDecodeSample(f *testing.F) {
 		if got := s.item().Name; got != name {
 			t.Errorf("the sample of the item %q has the name %q", name, got)
 		}
-		_, _ = s.Place.exists(t.Context(), memory.New(memory.Config{}))
+		_, _ = s.Place.lookUp(t.Context(), memory.New(memory.Config{}))
 	})
 }
 

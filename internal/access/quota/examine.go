@@ -1,0 +1,163 @@
+package quota
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"gopush/internal/base/parallel"
+	"gopush/internal/message"
+)
+
+const (
+	// writeDelay is how long an object may take to appear in the store after it was charged.
+	writeDelay = 30 * time.Second
+
+	// These are the longest times between two looks at a sample's object; see keeper.isDue.
+	maxPause    = 10 * time.Minute
+	urgentPause = 3 * time.Second
+
+	// maxExamined limits the samples that are examined in one syncInterval. The others wait.
+	maxExamined = 64
+	// maxListedGroups limits the groups whose consumers are listed in one syncInterval, because a
+	// group may have thousands.
+	maxListedGroups = 4
+	// maxStoreCalls limits the samples that are examined concurrently.
+	maxStoreCalls = 4
+)
+
+// examine removes the samples that have expired. If it is time to check a sample again, examine
+// looks its object up in the store, and removes the sample if the object no longer exists.
+func (k *keeper) examine(ctx context.Context) error {
+	now := time.Now()
+	ended, due := k.selectDue(now)
+	due, lists := k.planRound(ctx, due)
+
+	isGone := make([]bool, len(due))
+	lookErr := parallel.Each(len(due), maxStoreCalls, func(i int) error {
+		s := due[i]
+		s.examined = now // Even after an error, so that a damaged key does not block the others.
+		found, err := s.Place.lookUp(ctx, lists)
+		if err != nil {
+			return err
+		}
+		s.note(found)
+		isGone[i] = !found.exists && !s.mayStillArrive(now)
+		return nil
+	})
+	for i, s := range due {
+		if isGone[i] {
+			ended = append(ended, s)
+		}
+	}
+
+	if err := deleteSamples(ctx, k.store, ended); err != nil {
+		return err
+	}
+	k.ledger.update(func(samples map[sampleID]*sample) {
+		for _, s := range ended {
+			delete(samples, s.id)
+		}
+	})
+	return lookErr
+}
+
+// note records what a look at the store has found out about the object of s.
+func (s *sample) note(found finding) {
+	if found.exists {
+		s.isSeen = true
+	}
+	if found.messageID != 0 {
+		s.Place.To = found.messageID
+	}
+}
+
+// mayStillArrive reports whether the object of s may be missing only because its write has not
+// reached the store yet.
+func (s *sample) mayStillArrive(now time.Time) bool {
+	// Pending entries are charged after their write.
+	wasStored := s.isSeen || s.Place.Form == formPending
+	return !wasStored && now.Sub(s.created) < writeDelay
+}
+
+// selectDue returns the samples that have expired, and those that are due to be examined. Those that
+// have waited longest come first.
+func (k *keeper) selectDue(now time.Time) (expired, due []*sample) {
+	for _, s := range k.ledger.list() {
+		hasExpired := !s.Place.Expires.IsZero() && !now.Before(s.Place.Expires)
+		if hasExpired {
+			expired = append(expired, s)
+		} else if k.isDue(s, now) {
+			due = append(due, s)
+		}
+	}
+	slices.SortFunc(due, func(a, b *sample) int { return a.examined.Compare(b.examined) })
+	return expired, due
+}
+
+// isDue reports whether it is time to look for the object of s.
+//
+//	Sample                         Due
+//	formTimed                      never, because it cannot be looked up
+//	never examined, a message      after syncInterval
+//	never examined, another form   immediately
+//	examined                       when its age has doubled, but at least once in maxPause
+//	examined, owner at the limit   also once in urgentPause
+func (k *keeper) isDue(s *sample, now time.Time) bool {
+	if s.Place.Form == formTimed {
+		return false
+	}
+
+	if s.examined.IsZero() {
+		// The first look chooses the ID of a message, so the message needs time to be stored. The
+		// age is negative if the sample comes from a node whose clock is ahead.
+		isNewMessage := s.Place.Form == formMessage && now.Sub(s.created).Abs() < syncInterval
+		return !isNewMessage
+	}
+
+	pause := now.Sub(s.examined)
+	ageAtLastLook := s.examined.Sub(s.created)
+	if pause >= min(ageAtLastLook, maxPause) {
+		return true
+	}
+	return pause >= urgentPause && k.isUrgent(s.Owner)
+}
+
+// groupID identifies a consumer group.
+type groupID struct{ key, name string }
+
+// consumerLists is a Store that lists the consumers of each group at most once.
+type consumerLists struct {
+	Store
+	byGroup map[groupID]func() ([]message.Consumer, error)
+}
+
+func (c consumerLists) Consumers(_ context.Context, key, group string) ([]message.Consumer, error) {
+	return c.byGroup[groupID{key, group}]()
+}
+
+// planRound returns the first samples that fit into one round, and the store in which to look for
+// their objects.
+func (k *keeper) planRound(ctx context.Context, samples []*sample) ([]*sample, Store) {
+	lists := consumerLists{Store: k.store, byGroup: map[groupID]func() ([]message.Consumer, error){}}
+	var planned []*sample
+	for _, s := range samples {
+		group := groupID{s.Place.Key, string(s.Place.Set)}
+		needsNewList := s.Place.Form == formConsumer && lists.byGroup[group] == nil
+		if needsNewList {
+			if len(lists.byGroup) == maxListedGroups {
+				continue
+			}
+			lists.byGroup[group] = sync.OnceValues(func() ([]message.Consumer, error) {
+				return k.store.Consumers(ctx, group.key, group.name)
+			})
+		}
+
+		planned = append(planned, s)
+		if len(planned) == maxExamined {
+			break
+		}
+	}
+	return planned, lists
+}
