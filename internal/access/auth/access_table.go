@@ -16,29 +16,25 @@ type Rights [Presence + 1]string
 // RightsOf returns the rights for the keys that begin with prefix. It ignores markers and personal
 // keys.
 func (a *Access) RightsOf(prefix string, withRules bool) (rights Rights) {
+	policy := a.Namespaces.For(prefix)
 	for action := range Presence + 1 {
 		permission, _ := a.permissionFor(Query{Action: action, Key: prefix, WithRules: withRules})
 		rights[action] = permission.Class.String()
-		if permission.Class != namespace.Nobody && permission.Prefix != prefix && a.isSet(action, prefix, withRules) {
+
+		isConfigured := configuredPermission(policy, action, withRules).Class != namespace.Unset
+		isInherited := isConfigured && permission.Prefix != prefix
+		if isInherited && permission.Class != namespace.Nobody {
 			rights[action] += fmt.Sprintf(" (from %q)", permission.Prefix)
 		}
 	}
-	if a.Namespaces.For(prefix).HidesHistory {
+
+	if policy.HidesHistory {
 		rights[History] = "off"
 	}
-	if !a.Namespaces.For(prefix).KeepsPresence {
+	if !policy.KeepsPresence {
 		rights[Presence] = "off"
 	}
 	return rights
-}
-
-// isSet reports whether a namespace or a rule sets the class for the action on key.
-func (a *Access) isSet(action Action, key string, withRules bool) bool {
-	permissions := a.Namespaces.For(key).Access
-	if withRules {
-		permissions = a.Namespaces.For(key).WithRules
-	}
-	return [...]namespace.Permission{permissions.Subscribe, permissions.Publish, permissions.History, permissions.Presence}[action].Class != namespace.Unset
 }
 
 // Opening says that a change of settings lets more clients read the keys of a prefix.
@@ -118,10 +114,16 @@ func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
 	if s.isUnknown {
 		q.Key += old.Namespaces.Separator()
 	}
-	if next.Namespaces.For(q.Key) != next.Namespaces.For(prefix) && s.before != "" && prefix != "" {
-		return false // The key does not belong to the prefix.
+
+	// A marker before the prefix may move the key into another namespace. The empty prefix still
+	// covers that key.
+	hasLeftPrefix := s.before != "" && next.Namespaces.For(q.Key) != next.Namespaces.For(prefix)
+	if hasLeftPrefix && prefix != "" {
+		return false
 	}
-	for _, q.WithRules = range [...]bool{false, true} {
+
+	for _, withRules := range [...]bool{false, true} {
+		q.WithRules = withRules
 		if next.decideRead(q) > old.decideRead(q) {
 			return true
 		}
@@ -132,21 +134,29 @@ func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
 // decideRead returns Denied, AskBackend or Allowed for a client that wants the stored messages of a
 // key in any way. It ignores the Action of q.
 func (a *Access) decideRead(q Query) Verdict {
+	// The server subscribes the client, whatever the namespace says.
 	if a.isSubscribedByServer(q) && q.WithRules && a.MayResume(q, false, nil) {
-		return Allowed // The server subscribes the client, whatever the namespace says.
+		return Allowed
 	}
-	subscribe, history := q, q
-	subscribe.Action, history.Action = Subscribe, History
-	verdict := a.Decide(history)
-	if asSubscriber := a.Decide(subscribe); asSubscriber >= AskBackend {
-		history.IsSubscribed = true
-		if a.MayResume(subscribe, true, nil) || a.Decide(history) == Allowed {
-			verdict = max(verdict, asSubscriber)
-		}
+
+	q.Action = History
+	verdict := max(a.Decide(q), a.decideReadAsSubscriber(q))
+	if verdict < AskBackend {
+		return Denied
 	}
-	switch verdict {
-	case Allowed, AskBackend:
-		return verdict
+	return verdict
+}
+
+// decideReadAsSubscriber returns the verdict on a subscription of the client of q, if a subscriber
+// can get stored messages by resuming or by reading the history. Otherwise it returns Denied.
+func (a *Access) decideReadAsSubscriber(q Query) Verdict {
+	subscribe := q
+	subscribe.Action = Subscribe
+	history := q
+	history.Action, history.IsSubscribed = History, true
+
+	if a.MayResume(subscribe, true, nil) || a.Decide(history) == Allowed {
+		return a.Decide(subscribe)
 	}
 	return Denied
 }

@@ -21,6 +21,7 @@ type Sent struct {
 	err          error
 }
 
+// looksLikeJWT is like LooksLikeJWT, but scans the text only once.
 func (s *Sent) looksLikeJWT() bool {
 	if !s.isScanned {
 		s.isScanned, s.isJWT = true, LooksLikeJWT(s.Text)
@@ -87,8 +88,8 @@ func (j *JWT) AnswerCredential(sent message.Credential, expires time.Time) messa
 		kind = message.BareHookAnswer
 	}
 
-	sentEndsFirst := sent.Expires != 0 && (expires.IsZero() || sent.Expires <= expires.Unix())
-	if sentEndsFirst {
+	answerOutlastsSent := expires.IsZero() || sent.Expires <= expires.Unix()
+	if sent.Expires != 0 && answerOutlastsSent {
 		expires = time.Unix(sent.Expires, 0)
 	}
 
@@ -102,6 +103,7 @@ func (j *JWT) AnswerCredential(sent message.Credential, expires time.Time) messa
 func (j *JWT) newCredential(kind message.CredentialKind, signer message.Signer, expires time.Time) message.Credential {
 	c := message.Credential{Kind: kind, Signer: signer}
 	if !expires.IsZero() {
+		// Both fields must stay above 0, which means never.
 		c.Expires = max(expires.Unix(), 1)
 		c.RecheckIn = min(max(expires.Sub(j.now()), 1), MaxLifetime)
 	}
@@ -133,15 +135,27 @@ func (t *Tokens) AcceptJWTs(j *JWT) { t.jwt = j }
 // admitJWT checks a token that looks like a JWT. If the token is not a valid JWT, admitJWT also
 // looks it up in the store, because operators can register any text as a token.
 func (t *Tokens) admitJWT(ctx context.Context, key string, token *Sent) (message.Credential, error) {
-	credential, err := t.jwt.AdmitSent(ctx, key, token)
-	if err == nil || len(token.Text) > MaxTokenBytes {
-		return credential, err
+	credential, jwtErr := t.jwt.AdmitSent(ctx, key, token)
+	canBeRegistered := len(token.Text) <= MaxTokenBytes
+	if jwtErr == nil || !canBeRegistered {
+		return credential, jwtErr
 	}
-	registered, other := t.admitRegistered(ctx, key, token.Text)
-	isUnknown := errors.Is(other, message.ErrToken) && !errors.Is(other, ErrExpired) || errors.Is(other, message.ErrUnknownKey)
-	if _, isJWT := t.jwt.Peek(token.Text); isUnknown && (isJWT || t.jwt.Enabled()) {
-		// The JWT check explains the refusal better than the store does.
-		return message.Credential{}, err
+
+	registered, storeErr := t.admitRegistered(ctx, key, token.Text)
+	if !isNotRegistered(storeErr) {
+		return registered, storeErr
 	}
-	return registered, other
+
+	// Both checks refuse the token. If it was probably meant as a JWT, that check explains why.
+	if _, isWellFormed := t.jwt.Peek(token.Text); isWellFormed || t.jwt.Enabled() {
+		return message.Credential{}, jwtErr
+	}
+	return message.Credential{}, storeErr
+}
+
+// isNotRegistered reports whether the error of admitRegistered says that the store does not have
+// the token. An expired token is registered.
+func isNotRegistered(err error) bool {
+	isWrong := errors.Is(err, message.ErrToken) && !errors.Is(err, ErrExpired)
+	return isWrong || errors.Is(err, message.ErrUnknownKey)
 }

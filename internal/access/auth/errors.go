@@ -69,7 +69,9 @@ func (e userError) RefusedUser() string { return e.user }
 // TokenRefusal returns the error for a client that needs a token for key. The user is that of the
 // client's valid credential, and may be empty.
 func (a *Access) TokenRefusal(key, user string) error {
-	if owners := a.ReservedFor(key); user != "" && owners != nil && !slices.Contains(owners, user) {
+	owners := a.ReservedFor(key)
+	isReservedForOthers := owners != nil && !slices.Contains(owners, user)
+	if user != "" && isReservedForOthers {
 		return userError{ErrOtherOwner, user}
 	}
 	return message.ErrToken

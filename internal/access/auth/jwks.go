@@ -84,7 +84,9 @@ func secureClient(client *http.Client) *http.Client {
 func (s *jwks) keys(maxAge time.Duration) (keys []jwtkey.Key, tooOld bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.set.Keys, maxAge > 0 && s.lastErr != nil && len(s.set.Keys) > 0 && s.now().Sub(s.fetchedAt) >= maxAge
+	canAge := maxAge > 0 && len(s.set.Keys) > 0
+	isFailing := s.lastErr != nil
+	return s.set.Keys, canAge && isFailing && s.now().Sub(s.fetchedAt) >= maxAge
 }
 
 // usableKeys returns the fetched public keys, or nil if they are too old (see jwks.keys).
@@ -149,40 +151,58 @@ var errRateLimited = errors.New("no known key has signed the token, and the keys
 // limit allows that, or waits for the fetch in progress. It returns nil if a fetch has ended since
 // the token was first seen. The caller can then accept or refuse the token for good.
 func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
-	name := sha256.Sum256(append([]byte(t.signed), t.signature...))
+	hash := sha256.Sum256(append([]byte(t.signed), t.signature...))
+
 	s.mu.Lock()
-	firstSeen, seen := s.misses[name]
-	if !seen {
-		if s.misses == nil || len(s.misses) == maxMisses {
-			s.misses = map[[sha256.Size]byte]uint64{}
-		}
-		firstSeen, s.misses[name] = s.fetchesStarted, s.fetchesStarted
-	}
-	now, fetching, fetchedSince := s.now(), s.fetching, s.fetchesEnded > firstSeen
-	shouldFetch := fetching == nil && s.rateLimitTime.Sub(now) <= (jwksBurst-1)*jwksPause
-	if shouldFetch {
-		if s.rateLimitTime.Before(now) {
-			s.rateLimitTime = now
-		}
-		s.rateLimitTime = s.rateLimitTime.Add(jwksPause)
+	isFetchedSinceMiss := s.fetchesEnded > s.noteMiss(hash)
+	inProgress := s.fetching
+	startsFetch := inProgress == nil && s.passRateLimit()
+	if startsFetch {
 		s.markFetchStarted()
 	}
 	s.mu.Unlock()
 
 	switch {
-	case shouldFetch:
+	case startsFetch:
 		// Ignore cancellation, because other clients wait for this fetch too.
 		s.fetch(context.WithoutCancel(ctx))
-	case fetching != nil:
+	case inProgress != nil:
 		select {
-		case <-fetching:
+		case <-inProgress:
 		case <-ctx.Done():
 			return fmt.Errorf("%s does not answer: %w", jwtkey.RedactURL(s.url), ctx.Err())
 		}
-	case !fetchedSince:
+	case !isFetchedSinceMiss:
 		return errRateLimited
 	}
 	return nil
+}
+
+// noteMiss remembers the hash of a token that no known key has signed. It returns the number of
+// fetches that had begun when the token was first seen. The caller holds s.mu.
+func (s *jwks) noteMiss(hash [sha256.Size]byte) uint64 {
+	if fetches, isKnown := s.misses[hash]; isKnown {
+		return fetches
+	}
+	if s.misses == nil || len(s.misses) == maxMisses {
+		s.misses = map[[sha256.Size]byte]uint64{}
+	}
+	s.misses[hash] = s.fetchesStarted
+	return s.fetchesStarted
+}
+
+// passRateLimit counts a fetch that a token causes, unless the rate limit forbids that fetch. It
+// reports whether it did. The caller holds s.mu.
+func (s *jwks) passRateLimit() bool {
+	now := s.now()
+	if s.rateLimitTime.Sub(now) > (jwksBurst-1)*jwksPause {
+		return false
+	}
+	if s.rateLimitTime.Before(now) {
+		s.rateLimitTime = now
+	}
+	s.rateLimitTime = s.rateLimitTime.Add(jwksPause)
+	return true
 }
 
 // markFetchStarted records the start of a fetch. The caller holds s.mu, and calls fetch after
@@ -198,8 +218,11 @@ func (s *jwks) fetch(ctx context.Context) {
 	if err != nil {
 		err = fmt.Errorf("%s: %w", jwtkey.RedactURL(s.url), err)
 	}
+
 	s.mu.Lock()
-	before, failed, first := s.set, s.lastErr != nil, s.fetchesEnded == 0
+	before := s.set
+	wasFailing := s.lastErr != nil
+	isFirst := s.fetchesEnded == 0
 	s.lastErr = err
 	if err == nil {
 		s.set, s.fetchedAt = set, s.now()
@@ -214,11 +237,18 @@ func (s *jwks) fetch(ctx context.Context) {
 	s.fetchesEnded++
 	s.mu.Unlock()
 
-	switch {
-	case ctx.Err() != nil: // the node is stopping
-	case err != nil && !failed:
-		s.log.Warn("the keys of jwt.jwks_url cannot be fetched", "err", err)
-	case err == nil && (first || failed || !sameKeys(set.Keys, before.Keys) || !slices.Equal(set.Risks, before.Risks)):
+	// Only changes are logged.
+	if ctx.Err() != nil {
+		return // The node is stopping.
+	}
+	if err != nil {
+		if !wasFailing {
+			s.log.Warn("the keys of jwt.jwks_url cannot be fetched", "err", err)
+		}
+		return
+	}
+	isSameSet := sameKeys(set.Keys, before.Keys) && slices.Equal(set.Risks, before.Risks)
+	if isFirst || wasFailing || !isSameSet {
 		s.logSet(&set)
 	}
 }

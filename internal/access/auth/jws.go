@@ -89,7 +89,8 @@ func (t *jws) isSymmetric() bool { return strings.HasPrefix(t.algorithm, "HS") }
 // signing key may lack a key ID, and several signing keys may have the same ID: RFC 7517, section
 // 4.5.
 func (t *jws) matchesKey(key jwtkey.Key) bool {
-	return (t.keyID == "" || key.ID == "" || t.keyID == key.ID) && slices.Contains(key.Algorithms, t.algorithm)
+	matchesID := t.keyID == "" || key.ID == "" || t.keyID == key.ID
+	return matchesID && slices.Contains(key.Algorithms, t.algorithm)
 }
 
 // findSigningKey searches the given keys for the one that signed the token t, and reports whether
@@ -141,12 +142,22 @@ func LooksLikeJWT(token string) bool {
 	for i := range len(token) {
 		switch c := token[i]; {
 		case c == '.' && length > 0:
-			dots, length = dots+1, 0
-		case 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("-_+/=", c) >= 0:
+			dots++
+			length = 0
+		case isBase64(c):
 			length++
 		default:
 			return false
 		}
 	}
 	return dots == 2 && length > 0
+}
+
+// isBase64 reports whether c occurs in base64, with the standard or the URL alphabet.
+func isBase64(c byte) bool {
+	switch {
+	case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9':
+		return true
+	}
+	return c == '-' || c == '_' || c == '+' || c == '/' || c == '='
 }

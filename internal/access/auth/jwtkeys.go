@@ -3,7 +3,6 @@ package auth
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -40,9 +39,13 @@ func (j *JWT) newKeyPair(cfg JWTConfig) (keys, separate *jwtKeys, err error) {
 // newKeys reads the keys of cfg. It keeps the fetched keys if the URL has not changed.
 func (j *JWT) newKeys(cfg JWTConfig) (*jwtKeys, error) {
 	keys := &jwtKeys{
-		local:  slices.Concat(jwtkey.FromSecret(cfg.HMACSecret), jwtkey.FromSecret(cfg.OldHMACSecret)),
-		maxAge: cfg.JWKSMaxAge, audience: cfg.Audience, issuer: cfg.Issuer, hasPublic: len(cfg.PublicKey) > 0,
-		userClaim: cfg.UserClaim, requiresUser: cfg.RequiresUser,
+		local:        slices.Concat(jwtkey.FromSecret(cfg.HMACSecret), jwtkey.FromSecret(cfg.OldHMACSecret)),
+		hasPublic:    len(cfg.PublicKey) > 0,
+		maxAge:       cfg.JWKSMaxAge,
+		audience:     cfg.Audience,
+		issuer:       cfg.Issuer,
+		userClaim:    cfg.UserClaim,
+		requiresUser: cfg.RequiresUser,
 	}
 	if keys.hasPublic {
 		set, err := jwtkey.Parse(cfg.PublicKey)
@@ -51,14 +54,19 @@ func (j *JWT) newKeys(cfg JWTConfig) (*jwtKeys, error) {
 		}
 		keys.local = append(keys.local, set.Keys...)
 	}
-	switch old := j.keys.Load(); {
-	case cfg.JWKSURL == "":
-	case old != nil && old.remote != nil && old.remote.url == cfg.JWKSURL:
-		keys.remote = old.remote
-	default:
-		keys.remote = &jwks{url: cfg.JWKSURL, client: j.client, now: j.now, log: j.log, onFetch: j.updateSigners}
+	if cfg.JWKSURL != "" {
+		keys.remote = j.keySetAt(cfg.JWKSURL)
 	}
 	return keys, nil
+}
+
+// keySetAt returns the key set that is in use if it has the given URL, and otherwise a new one.
+func (j *JWT) keySetAt(url string) *jwks {
+	current := j.keys.Load()
+	if current != nil && current.remote != nil && current.remote.url == url {
+		return current.remote
+	}
+	return &jwks{url: url, client: j.client, now: j.now, log: j.log, onFetch: j.updateSigners}
 }
 
 // Replace switches j to the configuration cfg. After an error, nothing has changed. Calls of
@@ -81,11 +89,12 @@ func (j *JWT) Replace(ctx context.Context, cfg JWTConfig) error {
 
 // prefetch fetches the key set of keys if its URL is new, and otherwise marks the set as outdated.
 func (j *JWT) prefetch(ctx context.Context, keys *jwtKeys) {
-	switch {
-	case keys.remote == nil:
-	case keys.remote == j.keys.Load().remote:
+	if keys.remote == nil {
+		return
+	}
+	if keys.remote == j.keys.Load().remote {
 		keys.remote.invalidate()
-	default:
+	} else {
 		keys.remote.refresh(ctx, 0)
 	}
 }
@@ -156,64 +165,72 @@ func (j *JWT) KeySetRisks() (risks []string) {
 	return risks
 }
 
-// findKey returns the key that signed t.
+// findKey returns the key that signed t. If no accepted key did, the first matching row gives the
+// error:
+//
+//	a withdrawn key has signed t               ErrWithdrawn
+//	the provider's key set may be out of date  ErrKeySet
+//	any other case                             see jws.refusalError
 func (j *JWT) findKey(ctx context.Context, t *jws) (jwtkey.Key, error) {
 	keys := j.keys.Load()
 	if key, ok := t.findSigningKey(keys.local); ok {
 		return key, nil
 	}
-	tried := keys.local
-	var unavailable error
+
+	var remote remoteSearch
 	if keys.remote != nil && !t.isSymmetric() {
-		key, fetched, err := keys.findRemote(ctx, t)
-		if err == nil {
-			return key, nil
-		}
-		tried = slices.Concat(tried, fetched)
-		if errors.Is(err, ErrKeySet) {
-			unavailable = err
-		}
+		remote = keys.searchRemote(ctx, t)
 	}
+	if remote.isFound {
+		return remote.key, nil
+	}
+
 	if _, ok := t.findSigningKey(j.signers.withdrawnKeys()); ok {
 		return jwtkey.Key{}, ErrWithdrawn
 	}
-	if unavailable != nil {
-		return jwtkey.Key{}, unavailable
+	if remote.outdated != nil {
+		return jwtkey.Key{}, fmt.Errorf("%w: %w", ErrKeySet, remote.outdated)
 	}
-	return jwtkey.Key{}, t.refusalError(tried)
+	return jwtkey.Key{}, t.refusalError(slices.Concat(keys.local, remote.tried))
 }
 
-// findRemote looks in the provider's key set for the key that signed t. If no key matches,
-// findRemote fetches the set again and retries, because the provider may have a new key, even under
-// a known key ID. If there is still no match, it returns ErrSignature and the keys that it has
-// tried. It returns ErrKeySet instead if the set may be out of date.
-func (k *jwtKeys) findRemote(ctx context.Context, t *jws) (key jwtkey.Key, tried []jwtkey.Key, err error) {
+// remoteSearch is the result of looking for a token's signing key in the provider's key set.
+type remoteSearch struct {
+	isFound bool
+	key     jwtkey.Key
+
+	// These fields are set only if the key was not found.
+	tried    []jwtkey.Key
+	outdated error // why the provider may have further keys; nil if the set is up to date
+}
+
+// searchRemote looks in the provider's key set for the key that signed t. If no key matches, it
+// fetches the set again and retries, because the provider may have a new key, even under a known
+// key ID.
+func (k *jwtKeys) searchRemote(ctx context.Context, t *jws) remoteSearch {
 	// Usually Run has already refreshed the set, and this call does nothing.
-	fetched := k.remote.refresh(context.WithoutCancel(ctx), k.refreshInterval())
-	tried = k.remote.usableKeys(k.maxAge)
+	isJustFetched := k.remote.refresh(context.WithoutCancel(ctx), k.refreshInterval())
+	tried := k.remote.usableKeys(k.maxAge)
 	if key, ok := t.findSigningKey(tried); ok {
-		return key, nil, nil
+		return remoteSearch{isFound: true, key: key}
 	}
-	if !fetched {
-		err = k.remote.refreshFor(ctx, t)
+
+	var refreshErr error
+	if !isJustFetched {
+		refreshErr = k.remote.refreshFor(ctx, t)
 		tried = k.remote.usableKeys(k.maxAge)
 		if key, ok := t.findSigningKey(tried); ok {
-			return key, nil, nil
+			return remoteSearch{isFound: true, key: key}
 		}
 	}
-	if failure := k.remote.lastFailure(); failure != nil {
-		err = failure
-	}
-	if err != nil {
-		return key, nil, fmt.Errorf("%w: %w", ErrKeySet, err)
-	}
-	return key, tried, ErrSignature
+	return remoteSearch{tried: tried, outdated: cmp.Or(k.remote.lastFailure(), refreshErr)}
 }
 
 // updateSigners withdraws the signers whose tokens are invalid with the current signing keys,
 // issuer and audience. If it has withdrawn any, it calls JWTConfig.OnWithdraw.
 func (j *JWT) updateSigners() {
-	if j.signers.update(j.keys.Load) && j.onWithdraw != nil {
+	withdrew := j.signers.update(j.keys.Load)
+	if withdrew && j.onWithdraw != nil {
 		j.onWithdraw()
 	}
 }

@@ -91,5 +91,8 @@ func (a *Access) ReservedFor(key string) []string {
 // hasUsersMarker reports whether "#" has a meaning in key.
 func (a *Access) hasUsersMarker(key string) bool {
 	markers := a.Namespaces.For(key).Markers
-	return markers == namespace.MarkersUsers || markers == namespace.MarkersDefault && !a.IgnoreMarkers
+	if markers == namespace.MarkersDefault {
+		return !a.IgnoreMarkers
+	}
+	return markers == namespace.MarkersUsers
 }

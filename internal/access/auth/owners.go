@@ -31,33 +31,40 @@ func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
 	if owner, isPersonal := a.personalOwner(key); isPersonal {
 		return owner, true
 	}
+
 	if a.Apps != nil {
-		user = a.Apps.UserOfKey(key)
+		if appUser := a.Apps.UserOfKey(key); appUser != "" {
+			return appUser, false
+		}
 	}
-	if user == "" && a.IsUndeclaredCategory(key) && a.isBesideCategories(key) {
-		user = key[strings.LastIndexByte(key, usersMarker)+1:] // The access rules read this part, too.
+
+	if a.IsUndeclaredCategory(key) && a.isBesideCategories(key) {
+		return namedUser(key), false
 	}
-	if user == "" {
-		user = a.soleSubscriber(key)
-	}
-	return user, false
+	return a.soleSubscriber(key), false
 }
+
+// namedUser returns the part of key after its last "#", which the access rules read as users. The
+// key must contain that marker.
+func namedUser(key string) string { return key[strings.LastIndexByte(key, usersMarker)+1:] }
 
 // soleSubscriber returns the user that key names after "#", if that marker admits this user and no
 // other. It returns "" if the namespace has personal = false. The key must contain the marker.
 func (a *Access) soleSubscriber(key string) string {
-	user := key[strings.LastIndexByte(key, usersMarker)+1:]
+	user := namedUser(key)
 	if strings.Contains(user, ",") || a.IsDeclaredShared(key) {
 		return ""
 	}
 
 	admits := func(user string) bool {
 		q := Query{Action: Subscribe, Key: key, User: user, Proof: message.IdentityProof, ignoresPattern: true}
-		verdict := a.Decide(q)
+		withoutRules := a.Decide(q)
 		q.WithRules = true
-		return max(verdict, a.Decide(q)) >= AskBackend
+		withRules := a.Decide(q)
+		return max(withoutRules, withRules) >= AskBackend
 	}
-	if admits(user) && !admits(sampleName) {
+	const anybodyElse = sampleName
+	if admits(user) && !admits(anybodyElse) {
 		return user
 	}
 	return ""
@@ -123,7 +130,8 @@ func (a *Access) KeptPrefixes() (prefixes []string) {
 	for prefix, policy := range a.Namespaces.All() {
 		key := prefix + sampleSuffix
 		owner, _ := a.OwnerOf(key)
-		if policy.RequiresOwner && owner == "" && !a.LacksOwner(key) && !hasAnyPrefix(prefix, prefixes) {
+		isKept := policy.RequiresOwner && owner == "" && !a.LacksOwner(key)
+		if isKept && !hasAnyPrefix(prefix, prefixes) {
 			prefixes = append(prefixes, prefix)
 		}
 	}
@@ -157,7 +165,11 @@ func (a *Access) PersonalKeys(user string) (keys []string) {
 		key := prefix + user
 		// If one prefix begins with another, the key may belong to a different user.
 		owner, isPersonal := a.OwnerOf(key)
-		if isPersonal && owner == user && !slices.Contains(keys, key) && message.CheckKey(key, message.MaxKeyBytes) == nil {
+		belongsToUser := isPersonal && owner == user
+		if !belongsToUser || slices.Contains(keys, key) {
+			continue
+		}
+		if err := message.CheckKey(key, message.MaxKeyBytes); err == nil {
 			keys = append(keys, key)
 		}
 	}
@@ -183,8 +195,11 @@ func (a *Access) LacksOwner(key string) bool {
 	if owner, isPersonal := a.personalOwner(key); isPersonal {
 		return owner == ""
 	}
+
+	// Any other key must list at least one user, after a "#" that has this meaning.
 	at := strings.LastIndexByte(key, usersMarker)
-	return at < 0 || !a.hasUsersMarker(key) || strings.Trim(key[at+1:], ",") == ""
+	listsUser := at >= 0 && strings.Trim(key[at+1:], ",") != ""
+	return !listsUser || !a.hasUsersMarker(key)
 }
 
 // Refusal returns the error for the verdict v, which refuses key. The error is ErrNoOwner if key
@@ -208,8 +223,12 @@ func (a *Access) CheckOwner(key string) error {
 // IsCutOff reports whether key is what remains of a personal key in a URL whose "#" was not
 // escaped. It is false if a is nil.
 func (a *Access) IsCutOff(key string) bool {
-	matches := func(prefix string) bool { return len(prefix) == len(key)+1 && strings.HasPrefix(prefix, key) }
-	return a != nil && (matches(a.PersonalPrefix) || slices.ContainsFunc(a.Namespaces.PersonalPrefixes(), matches))
+	if a == nil {
+		return false
+	}
+	// A personal prefix ends in "#".
+	isKeyAndMarker := func(prefix string) bool { return len(prefix) == len(key)+1 && strings.HasPrefix(prefix, key) }
+	return isKeyAndMarker(a.PersonalPrefix) || slices.ContainsFunc(a.Namespaces.PersonalPrefixes(), isKeyAndMarker)
 }
 
 // IsSurelyCutOff reports whether key ends in ":", and is what remains of a prefix such as
@@ -232,7 +251,8 @@ func (a *Access) IsSurelyCutOff(key string) bool {
 // a is nil, and does not allocate.
 func (a *Access) IsUndeclaredCategory(key string) bool {
 	at := strings.LastIndexByte(key, usersMarker)
-	if a == nil || at < 0 || strings.Contains(key[at:], ",") {
+	namesOneUser := at >= 0 && !strings.Contains(key[at:], ",")
+	if a == nil || !namesOneUser {
 		return false
 	}
 	return a.IsSharedInbox(key) && a.hasUsersMarker(key)
@@ -242,6 +262,7 @@ func (a *Access) IsUndeclaredCategory(key string) bool {
 // settings, as "inbox:orders#42" does if "inbox:likes#" is a category. It does not allocate.
 func (a *Access) isBesideCategories(key string) bool {
 	policy := a.Namespaces.For(key)
+	// Without its final "#", a personal prefix has the policy of the namespace above it.
 	inherits := func(prefix string) bool {
 		return prefix != "" && a.Namespaces.For(prefix[:len(prefix)-1]) == policy
 	}

@@ -47,7 +47,8 @@ func (q Query) isFrom(user string) bool { return q.User == user && user != "" }
 // backend's hook has admitted as a subscriber also belongs to that class, for all actions except
 // Subscribe. This lets a namespace limit such an action to the key's subscribers.
 func (q Query) holdsKey() bool {
-	return q.Proof == message.TokenProof || q.Proof == message.BackendProof && q.Action != Subscribe
+	isAdmittedSubscriber := q.Proof == message.BackendProof && q.Action != Subscribe
+	return q.hasTokenForKey() || isAdmittedSubscriber
 }
 
 // meetsSubscriberClass returns false if class is a class of subscribers to which the client does
@@ -62,7 +63,7 @@ func (q Query) meetsSubscriberClass(class namespace.Class) bool {
 	return true
 }
 
-// Verdict is the decision about a Query.
+// Verdict is the decision about a Query. A higher verdict allows more, so min and max combine them.
 type Verdict uint8
 
 const (

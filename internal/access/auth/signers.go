@@ -116,7 +116,8 @@ func (s *signers) signerFor(o *origin) (message.Signer, error) {
 		return 0, err
 	}
 	if len(s.origins) >= maxOrigins {
-		o = &origin{o.key, o.algorithm, s.issuer, []string{s.audience}}
+		// The table is full, so the token shares the signer of the configured issuer and audience.
+		o = &origin{key: o.key, algorithm: o.algorithm, issuer: s.issuer, audience: []string{s.audience}}
 		name = o.id()
 	}
 	if s.origins == nil {
@@ -124,7 +125,8 @@ func (s *signers) signerFor(o *origin) (message.Signer, error) {
 	}
 	if s.byID[name] == 0 {
 		s.last++
-		s.byID[name], s.origins[s.last] = s.last, o
+		s.byID[name] = s.last
+		s.origins[s.last] = o
 	}
 	return s.byID[name], nil
 }
@@ -152,25 +154,23 @@ func (s *signers) update(current func() *jwtKeys) (withdrew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	keys := current()
-	known, accepted := keys.local, keys.local
-	if keys.remote != nil {
-		fetched, tooOld := keys.remote.keys(keys.maxAge)
-		known = slices.Concat(known, fetched)
-		if !tooOld {
-			accepted = known
-		}
-	}
-	if sameKeys(accepted, s.accepted) && sameKeys(known, s.known) && keys.audience == s.audience && keys.issuer == s.issuer {
+	known, accepted := keys.knownAndAccepted()
+	hasSameKeys := sameKeys(accepted, s.accepted) && sameKeys(known, s.known)
+	if hasSameKeys && keys.audience == s.audience && keys.issuer == s.issuer {
 		return false
 	}
-	withdrawn := slices.DeleteFunc(slices.Concat(s.known, s.withdrawn), func(old jwtkey.Key) bool {
+
+	// Every key that has ever been known counts as withdrawn, unless it is known now.
+	isKnown := func(old jwtkey.Key) bool {
 		return slices.ContainsFunc(known, func(key jwtkey.Key) bool { return key.Fingerprint == old.Fingerprint })
-	})
+	}
+	withdrawn := slices.DeleteFunc(slices.Concat(s.known, s.withdrawn), isKnown)
 	s.withdrawn = withdrawn[:min(len(withdrawn), maxWithdrawnKeys)]
 	s.known = known
 	s.accepted = accepted
 	s.audience = keys.audience
 	s.issuer = keys.issuer
+
 	for signer, o := range s.origins {
 		if s.check(o) != nil {
 			delete(s.origins, signer)
@@ -179,6 +179,19 @@ func (s *signers) update(current func() *jwtKeys) (withdrew bool) {
 		}
 	}
 	return withdrew
+}
+
+// knownAndAccepted returns the values for the fields of those names in signers.
+func (k *jwtKeys) knownAndAccepted() (known, accepted []jwtkey.Key) {
+	if k.remote == nil {
+		return k.local, k.local
+	}
+	fetched, tooOld := k.remote.keys(k.maxAge)
+	known = slices.Concat(k.local, fetched)
+	if tooOld {
+		return known, k.local
+	}
+	return known, known
 }
 
 func sameKeys(a, b []jwtkey.Key) bool {

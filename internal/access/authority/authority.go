@@ -59,41 +59,60 @@ type Authority struct {
 func (a *Authority) Stamp() grant.Stamp { return a.Removals.Stamp() }
 
 // Grant implements grant.Issuer. Its error may be ErrAsk.
-func (a *Authority) Grant(r grant.Request) (_ grant.Grant, err error) {
-	switch {
-	case r.Rules == grant.Backend:
+func (a *Authority) Grant(r grant.Request) (grant.Grant, error) {
+	if r.Rules == grant.Backend {
 		return grant.ForBackend(r.Key), nil
-	case a.Removals.Affect(&r):
+	}
+
+	// Whatever the rules say, the client's access must not have ended.
+	if a.Removals.Affect(&r) {
 		return grant.Grant{}, grant.ErrRemoved
-	case r.Credential.User() != "" && a.IsBanned(r.Credential.User(), r.Credential.Bearer.IssuedAt):
+	}
+	if user := r.Credential.User(); user != "" && a.IsBanned(user, r.Credential.Bearer.IssuedAt) {
 		return grant.Grant{}, auth.ErrRevoked
-	case a.JWT.IsWithdrawn(r.Signer):
+	}
+	if a.JWT.IsWithdrawn(r.Signer) {
 		return grant.Grant{}, auth.ErrWithdrawn
 	}
-
-	if r.Credential, err = a.JWT.Confirm(r.Credential); err != nil {
+	confirmed, err := a.JWT.Confirm(r.Credential)
+	if err != nil {
 		return grant.Grant{}, err
 	}
+	r.Credential = confirmed
 
-	// Anybody can be a visitor, so a visitor must not take messages from the backend's workers.
-	isVisitorInGroups := r.Need&grant.SharedGroups != 0 && !r.Credential.IsRegistered() && !a.Access().OpenByDefault
-
-	switch verdict := a.Verdict(r); {
-	case isVisitorInGroups && verdict >= auth.AskBackend:
-		return grant.Grant{}, ErrVisitor
-	case verdict == auth.AskBackend:
-		return grant.Grant{}, ErrAsk
-	case verdict != auth.Allowed:
+	verdict := a.Verdict(r)
+	if verdict < auth.AskBackend {
 		return grant.Grant{}, a.Refusal(r, verdict)
-	case a.isStranger(&r):
+	}
+
+	// Anybody can be a visitor, so a visitor must not take messages from the backend's workers. Not
+	// even a hook can allow that.
+	needsGroups := r.Need&grant.SharedGroups != 0
+	if needsGroups && a.isVisitor(&r) {
+		return grant.Grant{}, ErrVisitor
+	}
+
+	if verdict == auth.AskBackend {
+		return grant.Grant{}, ErrAsk
+	}
+
+	if a.isStranger(&r) {
 		if a.OnStranger != nil {
 			a.OnStranger()
 		}
 		return grant.Grant{}, grant.ErrForwarded
-	case r.Need&grant.Resume != 0 && !a.MayResume(r):
+	}
+
+	needsResume := r.Need&grant.Resume != 0
+	if needsResume && !a.MayResume(r) {
 		return grant.Grant{}, auth.ErrResume
 	}
 	return grant.New(a, r), nil
+}
+
+// isVisitor reports whether r has no registered token, although the node has auth = token.
+func (a *Authority) isVisitor(r *grant.Request) bool {
+	return !r.Credential.IsRegistered() && !a.Access().OpenByDefault
 }
 
 // Refusal returns the error for the request r, which the verdict v has refused.
@@ -102,7 +121,8 @@ func (a *Authority) Refusal(r grant.Request, v auth.Verdict) error {
 	err := access.Refusal(r.Key, v)
 
 	// Some frameworks put the user into another claim. Such a token is valid, but anonymous.
-	hasAnonymousJWT := (r.Signer != 0 || r.Credential.Signer != 0) && r.EntitledUser() == ""
+	hasJWT := r.Signer != 0 || r.Credential.Signer != 0
+	hasAnonymousJWT := hasJWT && r.EntitledUser() == ""
 	needsUser := access.ReservedFor(r.Key) != nil || access.Class(queryOf(&r, auth.Subscribe)) == namespace.Users
 	if hasAnonymousJWT && needsUser {
 		return fmt.Errorf("%w: %w", err, auth.ErrAnonymousJWT)

@@ -44,20 +44,27 @@ func (a *Authority) MayResume(r grant.Request) bool {
 	return access.Namespaces.For(r.Key).Resume == namespace.ResumeDefault && decide(access, &r, auth.History) == auth.Allowed
 }
 
+// mayResume applies auth.Access.MayResume, with what the kind of client can ask for and override.
 func mayResume(access *auth.Access, r grant.Request) bool {
 	q := queryOf(&r, auth.Subscribe)
 	switch r.Rules {
 	case grant.Signed:
 		return true
 	case grant.Connected:
-		return access.MayResume(q, r.AsksToResume && !r.IsListed(), r.ForceRecovery)
+		isRequested := r.AsksToResume && !r.IsListed()
+		return access.MayResume(q, isRequested, r.ForceRecovery)
 	}
-	if r.ForceRecovery != nil && *r.ForceRecovery {
-		r.ForceRecovery = nil // For the other clients, an override can only take the right away.
+
+	// For the other clients, an override can only take the right away.
+	override := r.ForceRecovery
+	if override != nil && *override {
+		override = nil
 	}
+
 	// If only a backend's list admits the client, it cannot ask to resume, as in Centrifuge's
 	// server-side subscriptions.
-	return access.MayResume(q, !r.IsListed() || access.Decide(q) == auth.Allowed, r.ForceRecovery)
+	isOnlyListed := r.IsListed() && access.Decide(q) != auth.Allowed
+	return access.MayResume(q, !isOnlyListed, override)
 }
 
 func queryOf(r *grant.Request, action auth.Action) auth.Query {
@@ -142,6 +149,8 @@ func isAnswerOutdated(access *auth.Access, q auth.Query) bool {
 	if q.Proof != message.BackendProof || q.IsSubscribed {
 		return false
 	}
+
+	// The answer still counts if the hook would be asked about this action, or about subscribing.
 	q.Proof = message.IdentityProof
 	if access.Decide(q) == auth.AskBackend {
 		return false
