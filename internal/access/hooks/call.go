@@ -100,6 +100,7 @@ type failure struct {
 func (f *failure) Error() string { return fmt.Sprintf("the backend's %v hook %s", f.kind, f.text) }
 func (f *failure) Unwrap() error { return ErrFailed }
 
+// Is makes errors.Is match ErrUnauthorized, but no other detail.
 func (f *failure) Is(target error) bool {
 	return target == ErrUnauthorized && errors.Is(f.detail, target)
 }
@@ -107,31 +108,24 @@ func (f *failure) Is(target error) bool {
 // call sends a request to a hook, and passes the JSON field "result" of the answer to the function
 // "read", or nil if the answer is empty. If that function fails, the answer counts as invalid.
 func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, read func(*result) error) error {
-	began, pending := time.Now(), c.metrics.pending.WithLabelValues(kind.String())
+	began := time.Now()
+	pending := c.metrics.pending.WithLabelValues(kind.String())
 	pending.Inc()
 	defer pending.Dec()
+
 	body, err := c.exchange(ctx, kind, from, &r)
 	if err == nil {
-		err = parseAnswer(body, func(r *result) error {
-			c.warnAboutDuration(kind, r)
-			return read(r)
-		})
-		if err != nil && !errors.Is(err, ErrRefused) {
-			err = &failure{kind, resultBadAnswer, "sent an invalid answer", err}
-		}
+		err = c.readAnswer(kind, body, read)
 	}
-	f, _ := errors.AsType[*failure](err)
+
 	// A call that its client has cancelled says nothing about the backend.
-	if url := c.settings.Load().urlFor(kind, &r); url != "" && !errors.Is(ctx.Err(), context.Canceled) {
-		noted := cmp.Or(f, reportedFailure(kind, err))
-		c.hooks[kind].note(url, noted)
-		c.noteRefresh(noted)
-		if kind == Refresh || kind == SubRefresh {
-			c.hooks[kind].noteAnswer(url, servedCall{cmp.Or(from.User, from.Client), began}, err)
-		}
+	isCancelled := errors.Is(ctx.Err(), context.Canceled)
+	if url := c.settings.Load().urlFor(kind, &r); url != "" && !isCancelled {
+		c.noteHealth(kind, url, servedCall{user: cmp.Or(from.User, from.Client), began: began}, err)
 	}
+
 	outcome := resultOK
-	if f != nil {
+	if f, isFailure := errors.AsType[*failure](err); isFailure {
 		outcome = f.result
 		c.logFailure(f)
 	} else if err != nil {
@@ -140,6 +134,19 @@ func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, r
 	c.metrics.calls.WithLabelValues(kind.String(), outcome).Inc()
 	c.metrics.duration.WithLabelValues(kind.String()).Observe(time.Since(began).Seconds())
 	return err
+}
+
+// readAnswer passes the result in body to the function "read". Its error is a *Refusal, or the
+// *failure for an invalid answer.
+func (c *Client) readAnswer(kind Kind, body []byte, read func(*result) error) error {
+	err := parseAnswer(body, func(r *result) error {
+		c.warnAboutDuration(kind, r)
+		return read(r)
+	})
+	if err == nil || errors.Is(err, ErrRefused) {
+		return err
+	}
+	return &failure{kind, resultBadAnswer, "sent an invalid answer", err}
 }
 
 // warnAboutDuration logs a warning if expire_at is too small to be a Unix time. Access ends
@@ -167,18 +174,21 @@ func (c *Client) exchange(ctx context.Context, kind Kind, from *Caller, r *reque
 	if url == "" {
 		return nil, &failure{kind, resultUnreachable, "is not set", nil}
 	}
+
 	overloaded := &failure{kind, resultOverloaded, "has too many requests waiting", nil}
 	q := c.hooks[kind].queueOf(url)
 	if !q.enter(from.Address) {
 		return nil, overloaded
 	}
 	defer q.leave(from.Address)
+
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
 	if q.slots.Acquire(ctx, from.Address, 1) != nil {
 		return nil, overloaded
 	}
 	defer q.slots.Release(from.Address, 1)
+
 	r.complete(kind, from, s)
 	body, err := c.post(ctx, kind, s, from.Headers, r)
 	switch {
@@ -211,19 +221,25 @@ func (c *Client) post(ctx context.Context, kind Kind, s *Settings, forwarded Hea
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		f := &failure{kind, resultStatus, fmt.Sprintf("answered with status %d instead of 200", response.StatusCode), nil}
-		if response.StatusCode == http.StatusUnauthorized || response.StatusCode == http.StatusForbidden {
-			f.detail = fmt.Errorf("%s: %w", f.Error(), ErrUnauthorized)
-		}
-		if response.StatusCode == http.StatusInternalServerError {
-			f.detail = &Crash{text: f.Error(), At: time.Now()}
-		}
-		return nil, f
+		return nil, statusFailure(kind, response.StatusCode)
 	}
+
 	limit := answerOverhead + 2*s.MaxDataBytes // Data grows by a third in base64.
 	answer, err := io.ReadAll(io.LimitReader(response.Body, int64(limit)+1))
 	if len(answer) > limit {
 		return nil, &failure{kind, resultBadAnswer, fmt.Sprintf("sent an answer of more than %d bytes", limit), nil}
 	}
 	return answer, err
+}
+
+// statusFailure returns the failure for a response with another status than 200.
+func statusFailure(kind Kind, status int) *failure {
+	f := &failure{kind, resultStatus, fmt.Sprintf("answered with status %d instead of 200", status), nil}
+	switch status {
+	case http.StatusUnauthorized, http.StatusForbidden:
+		f.detail = fmt.Errorf("%s: %w", f.Error(), ErrUnauthorized)
+	case http.StatusInternalServerError:
+		f.detail = &Crash{text: f.Error(), At: time.Now()}
+	}
+	return f
 }

@@ -99,7 +99,10 @@ func (r *Refusal) Error() string {
 
 // Is makes errors.Is match ErrRefused, and message.ErrToken if r is not temporary.
 func (r *Refusal) Is(target error) bool {
-	return target == ErrRefused || target == message.ErrToken && !r.Temporary
+	if target == message.ErrToken {
+		return !r.Temporary
+	}
+	return target == ErrRefused
 }
 
 // ErrUnauthorized matches the failure of a hook that has answered with the status 401 or 403.
@@ -176,7 +179,8 @@ func (c *Client) CheckMethod(method string) error {
 
 // urlFor returns the URL to which r is sent, or "" if there is none.
 func (s *Settings) urlFor(kind Kind, r *request) (url string) {
-	switch own := &s.Namespaces.For(r.Channel).Hooks; kind {
+	own := &s.Namespaces.For(r.Channel).Hooks
+	switch kind {
 	case Subscribe:
 		url = own.Subscribe
 	case SubRefresh:
@@ -190,19 +194,22 @@ func (s *Settings) urlFor(kind Kind, r *request) (url string) {
 	return cmp.Or(url, s.URLs[kind])
 }
 
-// rpcURL returns the URL for the calls of method, or an error of Client.CheckMethod.
+// rpcURL returns the URL for the calls of method, or an error of Client.CheckMethod. The longest
+// prefix in s.RPCURLs chooses the URL. Without such a prefix, the method goes to the common hook.
 func (s *Settings) rpcURL(method string) (string, error) {
 	url, longest := s.URLs[RPC], -1
-	for prefix, other := range s.RPCURLs {
+	for prefix, urlOfPrefix := range s.RPCURLs {
 		if len(prefix) > longest && strings.HasPrefix(method, prefix) {
-			url, longest = other, len(prefix)
+			url, longest = urlOfPrefix, len(prefix)
 		}
 	}
-	hasHook := s.URLs[RPC] != "" || len(s.RPCURLs) > 0
-	switch {
-	case hasHook && longest < 0 && s.Namespaces.NamesNamespace(method):
+
+	hasAnyHook := s.URLs[RPC] != "" || len(s.RPCURLs) > 0
+	namesUnknownNamespace := longest < 0 && s.Namespaces.NamesNamespace(method)
+	if hasAnyHook && namesUnknownNamespace {
 		return "", ErrMethod
-	case url == "":
+	}
+	if url == "" {
 		return "", ErrNotSet
 	}
 	return url, nil

@@ -41,17 +41,10 @@ type Connected struct {
 // Connect asks the backend who a client without a token is.
 func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (found Connected, err error) {
 	issuedAt := time.Now().Unix()
-	err = c.call(ctx, Connect, &from, request{
-		Name:     r.Name,
-		Version:  r.Version,
-		Data:     r.Data,
-		Channels: r.Channels,
-	}, func(r *result) (err error) {
-		if r == nil && c.settings.Load().AdmitsByDefault {
-			return nil
-		} else if r == nil {
-			// Centrifugo treats an empty answer the same way.
-			return &Refusal{Code: 3501, Text: "bad request", Disconnect: true}
+	question := request{Name: r.Name, Version: r.Version, Data: r.Data, Channels: r.Channels}
+	err = c.call(ctx, Connect, &from, question, func(r *result) (err error) {
+		if r == nil {
+			return c.refuseEmptyAnswer()
 		}
 		found, err = r.connected()
 		found.IssuedAt = issuedAt
@@ -66,17 +59,34 @@ func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (fo
 	return found, err
 }
 
-func (r *result) connected() (Connected, error) {
-	c := Connected{User: string(r.User), Expires: r.expires()}
-	var errs [5]error
-	if c.User != "" {
-		errs[0] = message.CheckUser(c.User)
+// refuseEmptyAnswer returns the error for an empty answer of the connect hook, or nil if such an
+// answer admits an anonymous client.
+func (c *Client) refuseEmptyAnswer() error {
+	if c.settings.Load().AdmitsByDefault {
+		return nil
 	}
-	c.Info, errs[1] = r.info()
-	c.Meta, errs[2] = compactInfo("meta", r.Meta)
-	c.Data, errs[3] = r.data()
-	c.Channels, c.Subs, errs[4] = r.subscriptions()
-	return c, cmp.Or(errs[:]...)
+	return &Refusal{Code: 3501, Text: "bad request", Disconnect: true} // as in Centrifugo
+}
+
+// connected reads the result of the connect hook.
+func (r *result) connected() (c Connected, err error) {
+	c = Connected{User: string(r.User), Expires: r.expires()}
+	if c.User != "" {
+		if err := message.CheckUser(c.User); err != nil {
+			return c, err
+		}
+	}
+	if c.Info, err = r.info(); err != nil {
+		return c, err
+	}
+	if c.Meta, err = compactInfo("meta", r.Meta); err != nil {
+		return c, err
+	}
+	if c.Data, err = r.data(); err != nil {
+		return c, err
+	}
+	c.Channels, c.Subs, err = r.subscriptions()
+	return c, err
 }
 
 // subscriptions returns the keys in the JSON fields "channels" and "subs", sorted and without
@@ -191,10 +201,12 @@ func (c *Client) Publish(ctx context.Context, from Caller, key string, data []by
 			return errNoResult
 		}
 		found = Published{SkipHistory: r.SkipHistory, Tags: r.Tags, IdempotencyKey: r.IdempotencyKey, VersionEpoch: string(r.VersionEpoch)}
-		switch {
-		case len(r.Version) > 0 && json.Unmarshal(r.Version, &found.Version) != nil:
-			return errors.New("its version is not a whole number")
-		case len(r.VersionEpoch) > message.MaxIdemKeyBytes:
+		if len(r.Version) > 0 {
+			if err := json.Unmarshal(r.Version, &found.Version); err != nil {
+				return errors.New("its version is not a whole number")
+			}
+		}
+		if len(r.VersionEpoch) > message.MaxIdemKeyBytes {
 			return fmt.Errorf("its version_epoch has more than %d bytes", message.MaxIdemKeyBytes)
 		}
 		found.Data, err = r.data()
