@@ -95,12 +95,13 @@ func (r *recent) add(e Entry) {
 	if r.byKind == nil {
 		r.byKind = map[kind][]Entry{}
 	}
-	k := kind{e.Action, len(e.Messages) > 0}
+	k := kind{action: e.Action, isAboutMessage: len(e.Messages) > 0}
 	r.byKind[k] = append(r.byKind[k], e)
 	if r.count < maxEntries {
 		r.count++
 		return
 	}
+
 	largest := k
 	for other, entries := range r.byKind {
 		if len(entries) > len(r.byKind[largest]) {
@@ -117,10 +118,11 @@ func (r *recent) add(e Entry) {
 // find returns the newest wanted entries, newest first, up to the given limit.
 func (r *recent) find(limit int, isWanted func(*Entry) bool) (found []Entry) {
 	for _, entries := range r.byKind {
-		before := len(found)
-		for i := len(entries) - 1; i >= 0 && len(found)-before < limit; i-- {
+		foundOfKind := 0
+		for i := len(entries) - 1; i >= 0 && foundOfKind < limit; i-- {
 			if isWanted(&entries[i]) {
 				found = append(found, entries[i])
+				foundOfKind++
 			}
 		}
 	}

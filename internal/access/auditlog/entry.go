@@ -37,7 +37,10 @@ func parseID(id string) (e Entry, ok bool) {
 	const microsDigits = 15 // This rules out a date or a Unix time in seconds.
 	micros, node, hasNode := strings.Cut(id, "-")
 	n, err := strconv.ParseInt(micros, 10, 64)
-	return Entry{Time: time.UnixMicro(n), Node: node}, err == nil && hasNode && len(micros) >= microsDigits
+	if err != nil || !hasNode || len(micros) < microsDigits {
+		return Entry{}, false
+	}
+	return Entry{Time: time.UnixMicro(n), Node: node}, true
 }
 
 // Compare returns a negative number if e comes before f in a listing, which has the newest entry
@@ -70,9 +73,15 @@ func (a *Action) toEntry() Entry {
 		result, _ = json.Marshal(truncate(fmt.Sprint(a.Result), maxResultBytes))
 	}
 	return Entry{
-		By: a.By, Address: a.Address, Action: a.Name, User: truncate(a.User, maxUserBytes), Reason: truncate(a.Reason, MaxReasonBytes), Result: result,
-		Keys: slices.Clone(a.Keys[:min(len(a.Keys), maxEntryKeys)]), More: max(0, len(a.Keys)-maxEntryKeys),
+		By:       a.By,
+		Address:  a.Address,
+		Action:   a.Name,
+		Keys:     slices.Clone(a.Keys[:min(len(a.Keys), maxEntryKeys)]),
+		More:     max(0, len(a.Keys)-maxEntryKeys),
+		User:     truncate(a.User, maxUserBytes),
 		Messages: slices.Clone(a.Messages[:min(len(a.Messages), maxEntryKeys)]),
+		Reason:   truncate(a.Reason, MaxReasonBytes),
+		Result:   result,
 	}
 }
 

@@ -56,19 +56,22 @@ func (j *Journal) Open(dir, node string) error {
 	older, oldErr := readEntries(dir, previousFile)
 	newest, err := readEntries(dir, currentFile)
 	all := append(older, newest...)
-	slices.SortFunc(all, func(a, b Entry) int { return b.Compare(&a) })
+	slices.SortFunc(all, func(a, b Entry) int { return b.Compare(&a) }) // oldest first
 
 	j.fileMu.Lock()
 	defer j.fileMu.Unlock()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.node, j.entries = node, recent{}
+	j.node = node
+	j.entries = recent{}
 	// An entry that was added during a rotation is in both files.
 	for _, e := range slices.CompactFunc(all, func(a, b Entry) bool { return a.Compare(&b) == 0 }) {
 		j.entries.add(e)
 		j.newest = e.Time
 	}
-	j.dir, j.lines, j.hasPartialLine = dir, len(newest), true
+	j.dir = dir
+	j.lines = len(newest)
+	j.hasPartialLine = true // The last process may have ended within a line.
 	return errors.Join(oldErr, err)
 }
 
@@ -79,7 +82,10 @@ func readEntries(dir, name string) (all []Entry, err error) {
 	text, err := readTail(dir, name)
 	for line := range bytes.Lines(text) {
 		var e Entry
-		if json.Unmarshal(line, &e) == nil && !e.Time.IsZero() && e.Action != "" {
+		if json.Unmarshal(line, &e) != nil {
+			continue
+		}
+		if isComplete := !e.Time.IsZero() && e.Action != ""; isComplete {
 			all = append(all, e)
 		}
 	}
@@ -106,15 +112,19 @@ func readTail(dir, name string) ([]byte, error) {
 // Add records an action. If it returns an error, the action is kept only in memory.
 func (j *Journal) Add(a Action) error {
 	e := a.toEntry()
+
 	j.mu.Lock()
-	e.Node, e.Time = j.node, time.Now().UTC().Truncate(time.Microsecond)
+	e.Node = j.node
+	e.Time = time.Now().UTC().Truncate(time.Microsecond)
 	if !e.Time.After(j.newest) {
 		e.Time = j.newest.Add(time.Microsecond)
 	}
-	e.ID, j.newest = e.formatID(), e.Time
+	e.ID = e.formatID()
+	j.newest = e.Time
 	j.entries.add(e)
 	j.pending = append(append(j.pending, e.marshal()...), '\n')
 	j.mu.Unlock()
+
 	return j.flush()
 }
 
@@ -216,7 +226,8 @@ func (j *Journal) Find(q Query) (found []Entry, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.entries.find(q.Limit, func(e *Entry) bool {
-		return q.matchesKey(e) && q.matchesUser(e) && (q.After == "" || last.Compare(e) < 0)
+		followsLast := q.After == "" || last.Compare(e) < 0
+		return followsLast && q.matchesKey(e) && q.matchesUser(e)
 	}), nil
 }
 

@@ -5,7 +5,6 @@ package backends
 
 import (
 	"context"
-	"maps"
 	"time"
 
 	"gopush/internal/base/fair"
@@ -29,7 +28,7 @@ const (
 
 // Gateway is the part of gateway.Gateway that knows the backends.
 type Gateway interface {
-	// Backends returns a new map that says until when each address may use the reserve.
+	// Backends returns until when each address may use the reserve.
 	Backends() map[fair.Address]time.Time
 	AddBackend(from fair.Address, until time.Time)
 	NeedsBackends() bool
@@ -80,22 +79,24 @@ func (k *Keeper) Run(ctx context.Context) {
 // save stores the addresses that are new or due for renewal. If the store fails, the next call
 // tries again.
 func (k *Keeper) save(ctx context.Context) {
-	current := k.gateway.Backends()
+	stored := map[fair.Address]time.Time{} // the new value of k.saved, if the write succeeds
 	var items []store.Item
-	for address, until := range current {
-		if until.Sub(k.saved[address]) < renewInterval {
-			current[address] = k.saved[address]
+	for address, until := range k.gateway.Backends() {
+		isDue := until.Sub(k.saved[address]) >= renewInterval
+		if !isDue {
+			stored[address] = k.saved[address]
 			continue
 		}
+		stored[address] = until
 		items = append(items, store.Item{Set: addressSet, Name: string(address[:]), Version: until.Unix(), Expires: until})
 	}
-	if len(items) == 0 {
-		maps.DeleteFunc(k.saved, func(address fair.Address, _ time.Time) bool { return current[address].IsZero() })
-		return
+
+	if len(items) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		if err := k.items.PutItems(ctx, items); err != nil {
+			return
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	if k.items.PutItems(ctx, items) == nil {
-		k.saved = current
-	}
+	k.saved = stored
 }

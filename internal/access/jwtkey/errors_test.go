@@ -65,8 +65,9 @@ func TestUnusualKeysAreAccepted(t *testing.T) {
 	t.Parallel()
 	ec := newECDSA()
 	for content, want := range map[string]int{
-		ecJWK(ec, `,"key_ops":["sign"]`):                                                                 1,
-		ecJWK(ec, `,"x5c":["not base64!"]`):                                                              1,
+		`{"keys":[]}`:                       0,
+		ecJWK(ec, `,"key_ops":["sign"]`):    1,
+		ecJWK(ec, `,"x5c":["not base64!"]`): 1,
 		fmt.Sprintf(`{"kty":"RSA","n":%q,"e":"AQAB","x5c":["not base64!"]}`, ones(256)):                  1,
 		fmt.Sprintf(`{"kty":"OKP","crv":"Ed25519","alg":"Ed25519","x":%q}`, ones(ed25519.PublicKeySize)): 1,
 		publicPEM(ec) + toPEM("CERTIFICATE", newCertificate("a", ec, "a", ec)):                           2,

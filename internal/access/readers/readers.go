@@ -31,8 +31,9 @@ func NewLog(initial Settings, items store.Items, log *slog.Logger) *Log {
 func (r *Log) Reload(next Settings) {
 	r.warn(r.current, next)
 	r.current = next
+
 	select {
-	case <-r.unsaved:
+	case <-r.unsaved: // The older settings need not be saved any more.
 	default:
 	}
 	r.unsaved <- next
@@ -46,10 +47,12 @@ func (r *Log) warn(before, next Settings) {
 
 // Run compares the settings at the start with those in the store, and then saves each change.
 func (r *Log) Run(ctx context.Context) {
-	// CheckWasOpen also needs the settings of a node that has stopped right after its start.
+	// CheckWasOpen also needs the settings of a node that has stopped right after its start. So the
+	// calls of the store end only stopDelay after ctx.
 	storeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopDelay, cancel) })()
+	stopWatching := context.AfterFunc(ctx, func() { time.AfterFunc(stopDelay, cancel) })
+	defer stopWatching()
 
 	saved := newSavedSettings(r.items)
 	before, isFound, err := saved.load(storeCtx)
@@ -60,7 +63,8 @@ func (r *Log) Run(ctx context.Context) {
 		r.warn(before, r.initial)
 	}
 
-	for next := r.initial; ; {
+	next := r.initial
+	for {
 		if err := saved.save(storeCtx, next); err != nil {
 			r.logFailure(ctx, err)
 		}
