@@ -12,6 +12,7 @@ type Caller interface {
 	NoteWait()
 }
 
+// callerKey is the key of a context value: the context that ends when the sender leaves.
 type callerKey struct{}
 
 // WithoutCancel is like context.WithoutCancel, but CallerOf still learns when ctx ends. So the work
@@ -37,6 +38,9 @@ type contextCaller struct{ ctx context.Context }
 func (contextCaller) NoteWait() {}
 
 func (c contextCaller) HasLeft() bool {
-	sender, ok := c.ctx.Value(callerKey{}).(context.Context)
-	return c.ctx.Err() != nil || ok && sender.Err() != nil
+	if c.ctx.Err() != nil {
+		return true
+	}
+	sender, isDetached := c.ctx.Value(callerKey{}).(context.Context)
+	return isDetached && sender.Err() != nil
 }

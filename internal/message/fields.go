@@ -56,25 +56,40 @@ func EachField(payload []byte, yield func(name, value []byte)) error {
 // takeBulk parses "$LEN\r\nDATA\r\n" at the start of b.
 func takeBulk(b []byte) (data, rest []byte, ok bool) {
 	n, b, ok := takeLength(b, '$')
-	if !ok || len(b)-n < 2 || b[n] != '\r' || b[n+1] != '\n' {
+	if !ok || n > len(b) {
 		return nil, nil, false
 	}
-	return b[:n:n], b[n+2:], true
+	rest, ok = takeLineEnd(b[n:])
+	return b[:n:n], rest, ok
 }
 
 // takeLength parses a RESP length line such as "$12\r\n" at the start of b. The line must begin
 // with the byte given as kind, and its number may have at most nine digits.
 func takeLength(b []byte, kind byte) (n int, rest []byte, ok bool) {
+	const maxDigits = 9
 	if len(b) == 0 || b[0] != kind {
 		return 0, nil, false
 	}
-	at := 1
-	for at < len(b) && at <= 9 && '0' <= b[at] && b[at] <= '9' {
-		n = n*10 + int(b[at]-'0')
-		at++
+	b = b[1:]
+
+	digits := 0
+	for digits < min(len(b), maxDigits) && '0' <= b[digits] && b[digits] <= '9' {
+		n = n*10 + int(b[digits]-'0')
+		digits++
 	}
-	if at == 1 || b[1] == '0' && at > 2 || len(b)-at < 2 || b[at] != '\r' || b[at+1] != '\n' {
+	hasLeadingZero := digits > 1 && b[0] == '0'
+	if digits == 0 || hasLeadingZero {
 		return 0, nil, false
 	}
-	return n, b[at+2:], true
+
+	rest, ok = takeLineEnd(b[digits:])
+	return n, rest, ok
+}
+
+// takeLineEnd parses "\r\n" at the start of b.
+func takeLineEnd(b []byte) (rest []byte, ok bool) {
+	if len(b) < 2 || string(b[:2]) != "\r\n" {
+		return nil, false
+	}
+	return b[2:], true
 }

@@ -13,5 +13,5 @@ func StoredID(id int64) int64 {
 	if id > math.MaxInt64-IDStep {
 		return id
 	}
-	return (id + IDStep - 1) &^ (IDStep - 1)
+	return roundUpToID(id)
 }

@@ -8,8 +8,11 @@ import (
 // Name returns the member "name" of Info, which operators see beside the user's ID. It returns ""
 // if Info has no such text.
 func (i Identity) Name() string {
+	if i.Info == "" {
+		return "" // This saves the allocations of the parser.
+	}
 	var info struct{ Name string }
-	if i.Info == "" || json.Unmarshal([]byte(i.Info), &info) != nil {
+	if json.Unmarshal([]byte(i.Info), &info) != nil {
 		return ""
 	}
 	return info.Name

@@ -1,5 +1,7 @@
 package message
 
+import "strings"
+
 // Match reports whether key matches pattern by the glob rules of Redis, which work on bytes:
 //
 //   - * matches any sequence of bytes, and ? matches one byte.
@@ -12,33 +14,35 @@ package message
 // usually about their sum.
 func Match(pattern, key string) bool {
 	if key == "" {
-		return pattern == "" // as in Redis, a star does not match the empty key
+		return pattern == "" // As in Redis, a star does not match the empty key.
 	}
-	// p is the position in the pattern, and retry the position after its last star
-	p, retry := 0, -1
-	for k, from := 0, 0; k < len(key); {
-		if p < len(pattern) && pattern[p] == '*' {
-			p++
-			retry, from = p, k
+
+	// The last star so far is followed by afterStar in the pattern, and by keyAfterStar in the key.
+	var afterStar, keyAfterStar string
+	hasStar := false
+	for key != "" {
+		if pattern != "" && pattern[0] == '*' {
+			pattern = pattern[1:]
+			if pattern == "" {
+				return true // A final star matches the rest of the key.
+			}
+			hasStar = true
+			afterStar, keyAfterStar = pattern, key
 			continue
 		}
-		if size, ok := matchByte(pattern[p:], key[k]); ok {
-			p, k = p+size, k+1
+		if size, ok := matchByte(pattern, key[0]); ok {
+			pattern, key = pattern[size:], key[1:]
 			continue
 		}
-		if retry < 0 {
+		if !hasStar {
 			return false
 		}
-		if retry == len(pattern) {
-			return true
-		}
-		from++
-		p, k = retry, from
+
+		// Let the last star match one more byte, and try again.
+		keyAfterStar = keyAfterStar[1:]
+		pattern, key = afterStar, keyAfterStar
 	}
-	for p < len(pattern) && pattern[p] == '*' {
-		p++
-	}
-	return p == len(pattern)
+	return strings.TrimLeft(pattern, "*") == ""
 }
 
 // matchByte reports whether the first element of pattern matches c, and returns the element's
@@ -59,25 +63,31 @@ func matchByte(pattern string, c byte) (size int, ok bool) {
 
 // matchClass is like matchByte, for a pattern that begins with a bracket.
 func matchClass(pattern string, c byte) (size int, ok bool) {
-	at := 1
-	isNegated := len(pattern) > 1 && pattern[1] == '^'
-	if isNegated {
-		at++
-	}
-	found := false
-	for at < len(pattern) && pattern[at] != ']' {
-		low, high := pattern[at], pattern[at]
-		switch rest := pattern[at:]; {
-		case rest[0] == '\\' && len(rest) > 1:
-			low, high = rest[1], rest[1]
-			at += 2
-		case len(rest) > 2 && rest[1] == '-':
-			low, high = min(rest[0], rest[2]), max(rest[0], rest[2])
-			at += 3
-		default:
-			at++
+	rest, isNegated := strings.CutPrefix(pattern[len("["):], "^")
+	isListed := false
+	for rest != "" && rest[0] != ']' {
+		low, high, size := parseRange(rest)
+		if low <= c && c <= high {
+			isListed = true
 		}
-		found = found || low <= c && c <= high
+		rest = rest[size:]
 	}
-	return min(at+1, len(pattern)), found != isNegated
+
+	size = len(pattern) - len(strings.TrimPrefix(rest, "]"))
+	if isNegated {
+		return size, !isListed
+	}
+	return size, isListed
+}
+
+// parseRange parses the first item within brackets, which is a range or a single byte. It returns
+// the lowest and the highest byte that match, and the item's length.
+func parseRange(items string) (low, high byte, size int) {
+	switch {
+	case len(items) > 1 && items[0] == '\\':
+		return items[1], items[1], 2
+	case len(items) > 2 && items[1] == '-':
+		return min(items[0], items[2]), max(items[0], items[2]), 3
+	}
+	return items[0], items[0], 1
 }

@@ -18,8 +18,8 @@ var errPhone = errors.New(`phone is a JSON object with the optional objects apns
 // ParsePhone checks the option "phone" of a push, and returns the value for Meta.Phone. The result
 // is empty if text is null or an empty object.
 func ParsePhone(text []byte) (string, error) {
-	compact := Compact(text)
-	if compact == nil || !utf8.Valid(compact) {
+	compact := Compact(text) // If text is not JSON, this is empty, and Unmarshal refuses it.
+	if !utf8.Valid(compact) {
 		return "", errPhone
 	}
 	if len(compact) > MaxPhoneBytes {

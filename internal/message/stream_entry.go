@@ -1,7 +1,5 @@
 package message
 
-import "encoding/binary"
-
 // StreamEntry has the fields of a stored message that the reader of a stream needs.
 type StreamEntry struct {
 	ID      int64
@@ -23,26 +21,16 @@ func (m *Message) StreamEntry() StreamEntry {
 // DecodeStreamEntry returns the entry for a message with the given encoded Meta, or ErrMeta. It
 // does not allocate if the Meta has only a StreamMark.
 func DecodeStreamEntry(id int64, encodedMeta, payload []byte) (StreamEntry, error) {
-	mark, rest := cutMetaField(encodedMeta, metaStream)
-	state, rest := cutMetaField(rest, metaStreamState)
-	if len(rest) == 0 && len(mark) > 0 && StreamKind(mark[0]) != NoStream {
-		if before, n := binary.Uvarint(mark[1:]); n > 0 {
-			return StreamEntry{id, StreamKind(mark[0]), int64(before), len(payload) + len(state), payload}, nil
-		}
+	// A missing or malformed field has the kind 0. DecodeMeta then finds the error.
+	firstKind, mark, rest, _ := cutMetaField(encodedMeta)
+	secondKind, state, rest, _ := cutMetaField(rest)
+	hasOnlyMark := firstKind == metaStream && secondKind == metaStreamState && len(rest) == 0
+	if kind, before, isValid := decodeStreamMark(mark); hasOnlyMark && isValid {
+		size := len(payload) + len(state)
+		return StreamEntry{ID: id, Kind: kind, Before: before, Size: size, Payload: payload}, nil
 	}
-	meta, err := DecodeMeta(encodedMeta)
-	return (&Message{ID: id, Payload: payload, Meta: meta}).StreamEntry(), err
-}
 
-// cutMetaField returns the value of the first field of b, and the bytes after that field. It
-// returns nil and b if the field has another kind or is malformed.
-func cutMetaField(b []byte, kind byte) (value, rest []byte) {
-	if len(b) == 0 || b[0] != kind {
-		return nil, b
-	}
-	size, n := binary.Uvarint(b[1:])
-	if n <= 0 || size > uint64(len(b)-1-n) {
-		return nil, b
-	}
-	return b[1+n:][:size], b[1+n:][size:]
+	meta, err := DecodeMeta(encodedMeta)
+	m := Message{ID: id, Payload: payload, Meta: meta}
+	return m.StreamEntry(), err
 }

@@ -41,23 +41,20 @@ func (m *Meta) WithWakeMark(wakeAfter time.Duration) *Meta {
 	if wakeAfter == 0 || m.StreamKind() != NoStream {
 		return m
 	}
-	marked := new(Meta)
-	if m != nil {
-		*marked = *m
-	}
-	marked.Wake, marked.WakeAfter = WakesAlways, max(wakeAfter, 0)
+
+	marked := m.clone()
+	marked.WakeAfter = max(wakeAfter, 0)
 	if wakeAfter < 0 {
 		marked.Wake = WakesNever
+	} else {
+		marked.Wake = WakesAlways
 	}
 	return marked
 }
 
 // WithHighPriority returns a Meta that is like m, but has IsHigh set. m may be nil.
 func (m *Meta) WithHighPriority() *Meta {
-	marked := new(Meta)
-	if m != nil {
-		*marked = *m
-	}
+	marked := m.clone()
 	marked.IsHigh = true
 	return marked
 }

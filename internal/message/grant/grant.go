@@ -44,7 +44,9 @@ func ForBackend(key string) Grant { return OnBehalfOf("", key, nil) }
 // OnBehalfOf is like ForBackend, for a backend that stores something for user. The Grant ends when
 // that user is removed from the key.
 func OnBehalfOf(user, key string, removals *Removals) Grant {
-	return Grant{Request{Key: key, Need: ^Rights(0), Rules: Backend, User: user, Since: removals.Stamp()}, removals}
+	const allRights = ^Rights(0)
+	r := Request{Key: key, Need: allRights, Rules: Backend, User: user, Since: removals.Stamp()}
+	return Grant{request: r, issuer: removals}
 }
 
 // Key returns the key that g opens.
@@ -61,7 +63,8 @@ var errMissing = fmt.Errorf("%w: the request has no grant for this", message.Err
 // Check returns an error unless g has the given rights, and would still be issued. The errors are
 // those of Issuer.Grant. Call it directly before a write, and read through Use.
 func (g Grant) Check(need Rights) error {
-	if g.issuer == nil || need&^g.request.Need != 0 {
+	missingRights := need &^ g.request.Need
+	if g.issuer == nil || missingRights != 0 {
 		return errMissing
 	}
 	_, err := g.issuer.Grant(g.request)

@@ -76,16 +76,30 @@ func (r *Removals) Affect(request *Request) bool {
 	if r == nil || r.Stamp() == request.Since {
 		return false
 	}
-	has := func(removal Removal) bool {
-		slots := r.slots(removal)
-		return Stamp(min(slots[0].Load(), slots[1].Load(), slots[2].Load())) > request.Since
-	}
-	key, user := request.Key, cmp.Or(request.Credential.User(), request.User)
-	if has(Removal{Key: key, User: user}) || has(Removal{User: user}) || has(Removal{Key: key, AllUsers: true}) {
+
+	key, since := request.Key, request.Since
+	user := cmp.Or(request.Credential.User(), request.User)
+	isUserRemoved := r.hasAfter(since, Removal{Key: key, User: user}) ||
+		r.hasAfter(since, Removal{User: user}) ||
+		r.hasAfter(since, Removal{Key: key, AllUsers: true})
+	if isUserRemoved {
 		return true
 	}
-	return request.Credential.Proof() == message.TokenProof &&
-		(has(Removal{Key: key, Token: request.Credential.Tag()}) || has(Removal{Key: key, AllTokens: true}) || has(Removal{AllTokens: true}))
+
+	// A revocation concerns only the clients that have a token for the key.
+	if request.Credential.Proof() != message.TokenProof {
+		return false
+	}
+	return r.hasAfter(since, Removal{Key: key, Token: request.Credential.Tag()}) ||
+		r.hasAfter(since, Removal{Key: key, AllTokens: true}) ||
+		r.hasAfter(since, Removal{AllTokens: true})
+}
+
+// hasAfter reports whether the given removal may have been added after the stamp was taken.
+func (r *Removals) hasAfter(stamp Stamp, removal Removal) bool {
+	slots := r.slots(removal)
+	oldest := min(slots[0].Load(), slots[1].Load(), slots[2].Load())
+	return Stamp(oldest) > stamp
 }
 
 // Grant implements an Issuer without access rules, which refuses only the clients that have been

@@ -21,18 +21,24 @@ const (
 // parseDecimal parses an optional sign, digits, and optionally a point with further digits.
 func parseDecimal(text string) (d decimal, ok bool) {
 	if text == "" || len(text) > maxDecimalBytes {
-		return d, false
+		return decimal{}, false
 	}
-	digits := text
-	if text[0] == '-' || text[0] == '+' {
-		digits = text[1:]
+	hasMinus := text[0] == '-'
+	if hasMinus || text[0] == '+' {
+		text = text[1:]
 	}
-	whole, fraction, hasPoint := strings.Cut(digits, ".")
-	if !isDigits(whole) || hasPoint && !isDigits(fraction) || len(fraction) > maxFractionDigits {
-		return d, false
+
+	whole, fraction, hasPoint := strings.Cut(text, ".")
+	if !isDigits(whole) || len(fraction) > maxFractionDigits {
+		return decimal{}, false
 	}
-	d = decimal{1, strings.TrimLeft(whole, "0"), strings.TrimRight(fraction, "0")}
-	if text[0] == '-' && (d.whole != "" || d.fraction != "") {
+	if hasPoint && !isDigits(fraction) {
+		return decimal{}, false
+	}
+
+	d = decimal{sign: 1, whole: strings.TrimLeft(whole, "0"), fraction: strings.TrimRight(fraction, "0")}
+	isZero := d.whole == "" && d.fraction == ""
+	if hasMinus && !isZero {
 		d.sign = -1
 	}
 	return d, true
@@ -51,13 +57,23 @@ func isDigits(text string) bool {
 // compareDecimals returns a negative number if a is less than b, a positive number if a is greater,
 // and otherwise 0. It also reports whether both texts are numbers.
 func compareDecimals(a, b string) (order int, areNumbers bool) {
-	x, isNumber := parseDecimal(a)
-	if !isNumber {
+	x, ok := parseDecimal(a)
+	if !ok {
 		return 0, false
 	}
-	y, isNumber := parseDecimal(b)
-	if x.sign != y.sign {
-		return x.sign, isNumber
+	y, ok := parseDecimal(b)
+	if !ok {
+		return 0, false
 	}
-	return x.sign * cmp.Or(len(x.whole)-len(y.whole), strings.Compare(x.whole, y.whole), strings.Compare(x.fraction, y.fraction)), isNumber
+	if x.sign != y.sign {
+		return x.sign, true
+	}
+
+	// Without leading zeros, the longer whole part is the greater one.
+	absoluteOrder := cmp.Or(
+		len(x.whole)-len(y.whole),
+		strings.Compare(x.whole, y.whole),
+		strings.Compare(x.fraction, y.fraction),
+	)
+	return x.sign * absoluteOrder, true
 }

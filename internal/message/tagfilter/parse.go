@@ -3,6 +3,7 @@ package tagfilter
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -55,30 +56,39 @@ var (
 	errBackslash = errors.New("ends with a backslash")
 )
 
-func parseCondition(text string) (n Node, err error) {
-	if (len(text)-len(strings.TrimRight(text, `\`)))%2 == 1 {
-		return n, errBackslash
+func parseCondition(text string) (Node, error) {
+	finalBackslashes := len(text) - len(strings.TrimRight(text, `\`))
+	if finalBackslashes%2 == 1 {
+		return Node{}, errBackslash
 	}
+
 	name, comparison, operand := cutSign(text)
-	n.Cmp = comparison
-	if comparison == "" {
-		n.Cmp = "ex"
-		if rest, isNegated := strings.CutPrefix(strings.TrimLeft(name, " "), "!"); isNegated {
-			n.Cmp, name = "nex", rest
-		}
+	hasOperand := comparison != ""
+	if !hasOperand {
+		name, comparison = parseExistence(name)
 	}
-	n.Key = unescape(name)
+
+	n := Node{Key: unescape(name), Cmp: comparison}
 	switch {
 	case n.Key == "":
-		return n, errNoName
+		return Node{}, errNoName
 	case indexUnescaped(name, "!") >= 0, indexUnescaped(operand, "=<>") >= 0:
-		return n, errSign
+		return Node{}, errSign
 	case indexUnescaped(name, ",") >= 0:
-		return n, errList
-	case comparison == "":
+		return Node{}, errList
+	case !hasOperand:
 		return n, nil
 	}
-	return n, n.setOperand(operand)
+	err := n.setOperand(operand)
+	return n, err
+}
+
+// parseExistence parses a condition of the form NAME or !NAME.
+func parseExistence(text string) (name, comparison string) {
+	if name, isNegated := strings.CutPrefix(strings.TrimLeft(text, " "), "!"); isNegated {
+		return name, "nex"
+	}
+	return text, "ex"
 }
 
 // cutSign cuts text around the first sign of a comparison. If there is none, the name is the whole
@@ -100,31 +110,37 @@ func cutSign(text string) (name, comparison, operand string) {
 
 // setOperand sets the value or the values of the comparison n from their text.
 func (n *Node) setOperand(text string) error {
-	var values []string
-	for at := 0; at <= len(text); {
-		length := indexUnescaped(text[at:], ",")
-		if length < 0 {
-			length = len(text) - at
-		}
-		value := unescape(text[at : at+length])
-		if value == "" {
-			return errNoValue
-		}
-		values, at = append(values, value), at+length+1
+	values := splitValues(text)
+	if slices.Contains(values, "") {
+		return errNoValue
 	}
+
 	k := comparisons[n.Cmp]
-	if k == in || k == notIn {
+	if k.takesList() {
 		n.Vals = values
 		return nil
 	}
-	n.Val = values[0]
+
 	if len(values) > 1 {
 		return errList
 	}
-	if _, isNumber := parseDecimal(n.Val); k >= greater && !isNumber {
+	n.Val = values[0]
+	if _, isNumber := parseDecimal(n.Val); k.takesNumber() && !isNumber {
 		return errNoNumber
 	}
 	return nil
+}
+
+// splitValues splits text at its unescaped commas, and unescapes the parts.
+func splitValues(text string) (values []string) {
+	for {
+		comma := indexUnescaped(text, ",")
+		if comma < 0 {
+			return append(values, unescape(text))
+		}
+		values = append(values, unescape(text[:comma]))
+		text = text[comma+1:]
+	}
 }
 
 // indexUnescaped returns the index of the first of the given ASCII characters in text that no
@@ -141,12 +157,13 @@ func indexUnescaped(text, characters string) int {
 }
 
 // unescape returns text without its escaping backslashes, and without the unescaped spaces around
-// it.
+// it. Each backslash must have a character to escape, which parseCondition has checked.
 func unescape(text string) string {
 	text = strings.TrimLeft(text, " ")
-	out, end := make([]byte, 0, len(text)), 0
+	out := make([]byte, 0, len(text))
+	end := 0 // the length of out without its final unescaped spaces
 	for i := 0; i < len(text); i++ {
-		isEscaped := text[i] == '\\' && i+1 < len(text)
+		isEscaped := text[i] == '\\'
 		if isEscaped {
 			i++
 		}

@@ -77,6 +77,11 @@ const (
 	lessOrEqual
 )
 
+func (k kind) takesList() bool { return k == in || k == notIn }
+
+// takesNumber relies on the order of the constants: the comparisons of numbers come last.
+func (k kind) takesNumber() bool { return k >= greater }
+
 var (
 	operators   = map[string]kind{"and": and, "or": or, "not": not}
 	comparisons = map[string]kind{
@@ -133,7 +138,9 @@ func (t *totals) compileComparison(n *Node) (term, error) {
 	if err := checkOperands(k, n); err != nil {
 		return term{}, err
 	}
-	t.values, t.bytes = t.values+max(len(n.Vals), 1), t.bytes+len(n.Key)+len(n.Val)
+
+	t.values += max(len(n.Vals), 1)
+	t.bytes += len(n.Key) + len(n.Val)
 	for _, value := range n.Vals {
 		t.bytes += len(value)
 	}
@@ -142,15 +149,19 @@ func (t *totals) compileComparison(n *Node) (term, error) {
 		return term{}, fmt.Errorf("the filter has more than %d values", MaxValues)
 	case t.bytes > MaxBytes:
 		return term{}, fmt.Errorf("the names and values of the filter have more than %d bytes", MaxBytes)
-	case k == contains:
+	}
+	if k == contains {
 		t.searches++
 	}
-	return term{kind: k, name: n.Key, value: n.Val, values: slices.Compact(slices.Sorted(slices.Values(n.Vals)))}, nil
+
+	values := slices.Compact(slices.Sorted(slices.Values(n.Vals)))
+	return term{kind: k, name: n.Key, value: n.Val, values: values}, nil
 }
 
 // checkOperands returns an error unless n has exactly the operands that its comparison k needs.
 func checkOperands(k kind, n *Node) error {
-	switch hasVal, hasVals := n.Val != "", len(n.Vals) > 0; {
+	hasVal, hasVals := n.Val != "", len(n.Vals) > 0
+	switch {
 	case k == 0:
 		return fmt.Errorf("the filter has the unknown comparison %.20q; there are eq, neq, in, nin, ex, nex, sw, ew, ct, gt, gte, lt and lte", n.Cmp)
 	case k == exists || k == notExists:
@@ -159,7 +170,7 @@ func checkOperands(k kind, n *Node) error {
 		}
 	case n.Key == "":
 		return fmt.Errorf("the comparison %q of a filter needs a key", n.Cmp)
-	case k == in || k == notIn:
+	case k.takesList():
 		if hasVal || !hasVals {
 			return fmt.Errorf("the comparison %q of a filter needs vals, and no val", n.Cmp)
 		}
@@ -173,7 +184,9 @@ func checkOperands(k kind, n *Node) error {
 func (t *term) appendIdentity(dst []byte) []byte {
 	dst = append(dst, '(', byte(t.kind))
 	for _, text := range append([]string{t.name, t.value}, t.values...) {
-		dst = append(append(strconv.AppendInt(dst, int64(len(text)), 10), ':'), text...)
+		dst = strconv.AppendInt(dst, int64(len(text)), 10)
+		dst = append(dst, ':')
+		dst = append(dst, text...)
 	}
 	for i := range t.terms {
 		dst = t.terms[i].appendIdentity(dst)
@@ -211,14 +224,20 @@ func (t *term) match(tags map[string]string) bool {
 	switch t.kind {
 	case not:
 		return !t.terms[0].match(tags)
-	case and, or:
-		decisive := t.kind == or
+	case and:
 		for i := range t.terms {
-			if t.terms[i].match(tags) == decisive {
-				return decisive
+			if !t.terms[i].match(tags) {
+				return false
 			}
 		}
-		return !decisive
+		return true
+	case or:
+		for i := range t.terms {
+			if t.terms[i].match(tags) {
+				return true
+			}
+		}
+		return false
 	}
 	value, isPresent := tags[t.name]
 	return t.compare(value, isPresent)
@@ -228,13 +247,18 @@ func (t *term) match(tags map[string]string) bool {
 // and t.value never is.
 func (t *term) compare(value string, isPresent bool) bool {
 	switch t.kind {
-	case equal, notEqual:
-		return (value == t.value) == (t.kind == equal)
-	case in, notIn:
-		_, isListed := slices.BinarySearch(t.values, value)
-		return isListed == (t.kind == in)
-	case exists, notExists:
-		return isPresent == (t.kind == exists)
+	case equal:
+		return value == t.value
+	case notEqual:
+		return value != t.value
+	case in:
+		return t.lists(value)
+	case notIn:
+		return !t.lists(value)
+	case exists:
+		return isPresent
+	case notExists:
+		return !isPresent
 	case startsWith:
 		return strings.HasPrefix(value, t.value)
 	case endsWith:
@@ -242,12 +266,28 @@ func (t *term) compare(value string, isPresent bool) bool {
 	case contains:
 		return strings.Contains(value, t.value)
 	}
-	switch order, areNumbers := compareDecimals(value, t.value); {
-	case !areNumbers:
+	return t.compareNumber(value)
+}
+
+func (t *term) lists(value string) bool {
+	_, isListed := slices.BinarySearch(t.values, value)
+	return isListed
+}
+
+// compareNumber is like compare for a term whose kind takes a number.
+func (t *term) compareNumber(value string) bool {
+	order, areNumbers := compareDecimals(value, t.value)
+	if !areNumbers {
 		return false
-	case order == 0:
-		return t.kind == greaterOrEqual || t.kind == lessOrEqual
+	}
+	switch t.kind {
+	case greater:
+		return order > 0
+	case greaterOrEqual:
+		return order >= 0
+	case less:
+		return order < 0
 	default:
-		return (order > 0) == (t.kind == greater || t.kind == greaterOrEqual)
+		return order <= 0
 	}
 }
