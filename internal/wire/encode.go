@@ -13,7 +13,8 @@ func (v Variant) Append(dst []byte, _ string, m *message.Message) []byte {
 	from := len(dst)
 	dst = m.AppendJSON(dst, v&Old != 0, v&Prev != 0)
 	if v&Base64 != 0 {
-		dst = append(m.AppendBase64(dst[:len(dst)-len("}")]), '}')
+		unclosed := dst[:len(dst)-len("}")]
+		dst = append(m.AppendBase64(unclosed), '}')
 	}
 	if v&Bare != 0 {
 		return dst

@@ -21,9 +21,9 @@ func (s *Sub) findMistake(version, id string) string {
 		return "the version is a message ID, so the client does not resume; want " + subSyntax
 	case !s.Resume && looksLikeID(s.Token):
 		return "the token is a message ID, so the client does not resume; want " + subSyntax
-	case s.ResumeID > 1e8 && !looksLikeID(id) && !strings.Contains(id, "-"):
+	case looksDamaged(s.ResumeID, id):
 		return "mid is not the ID of a message; send it unchanged, and keep it in 64 bits"
-	case s.Heartbeat >= 10000*time.Second && s.Heartbeat%(1000*time.Second) == 0 && s.Heartbeat%time.Hour != 0:
+	case looksLikeMilliseconds(s.Heartbeat):
 		return "heartbeat seems to count milliseconds instead of seconds, so a dead connection stays open for hours"
 	}
 	return ""
@@ -32,10 +32,25 @@ func (s *Sub) findMistake(version, id string) string {
 // looksLikeID reports whether text is a message ID from the years 2001 to 2096.
 func looksLikeID(text string) bool {
 	if text == "" || strings.Trim(text, "-0123456789") != "" {
-		return false
+		return false // The error of ParseWholeID would cost each subscriber allocations.
 	}
-	id, err := message.ParseWholeID(text)
-	return err == nil && 1e16 <= id && id < 4e16
+	id, _ := message.ParseWholeID(text) // The ID is 0 after an error.
+	return 1e16 <= id && id < 4e16
+}
+
+// looksDamaged reports whether an ID, which the client has written as text, seems to be a time or
+// to have been cut to 32 bits. A small number or the form "MS-SEQ" is taken to be meant so.
+func looksDamaged(id int64, text string) bool {
+	isLargeNumber := id > 1e8 && !strings.Contains(text, "-")
+	return isLargeNumber && !looksLikeID(text)
+}
+
+// looksLikeMilliseconds reports whether a heartbeat would be a usual one, in whole seconds, if its
+// number counted milliseconds. A whole number of hours is taken to be meant so.
+func looksLikeMilliseconds(heartbeat time.Duration) bool {
+	meant := heartbeat / 1000
+	isUsual := meant >= 10*time.Second && meant%time.Second == 0
+	return isUsual && heartbeat%time.Hour != 0
 }
 
 // A route is a way to subscribe, with the query parameters that it takes.
@@ -92,39 +107,59 @@ func QueryMistakes(u *url.URL) (mistakes []Mistake) {
 	if own.path == "" {
 		return nil
 	}
-	seen := make([]string, 0, 8)
+	if own.takes("cf_connect") && u.RawQuery == "" {
+		return []Mistake{{Text: "the parameter cf_connect is missing; EventSource without a Centrifuge SDK needs /v1/sub/KEY"}}
+	}
+
+	accepted := make([]string, 0, 8)
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
 		name, value, _ := strings.Cut(pair, "=")
-		if !slices.ContainsFunc(routes, func(r route) bool { return r.takes(name) }) {
+		if !isKnownParameter(name) {
 			continue
 		}
-		var why string
-		switch _, err := url.QueryUnescape(value); {
-		case !own.takes(name):
-			why = own.path + " takes these parameters: " + cmp.Or(strings.Join(own.parameters, ", "), "none")
-		case err != nil || strings.Contains(value, ";"):
-			why = "its value is not percent-encoded"
-		case slices.Contains(seen, name):
-			why = "it is repeated, and only the first value counts"
-		case name == "format" && value != "json" && value != "protobuf":
-			why = "it is neither json nor protobuf"
-		default:
-			seen = append(seen, name)
+		cause := own.whyIgnored(name, value, accepted)
+		if cause == "" {
+			accepted = append(accepted, name)
 			continue
 		}
 
-		m := Mistake{Text: fmt.Sprintf("the parameter %s is ignored, because %s", name, why)}
-		m.LosesMessages = own.takes("mid") && slices.Contains(positionParameters, name) && u.Query().Get("mid") == ""
-		if m.LosesMessages {
-			m.Text += "; without mid, the client gets no missed messages"
-		}
-		mistakes = append(mistakes, m)
+		mistakes = append(mistakes, own.describeIgnored(u, name, cause))
 		if len(mistakes) == maxMistakes {
 			break
 		}
 	}
-	if own.takes("cf_connect") && u.RawQuery == "" {
-		mistakes = append(mistakes, Mistake{Text: "the parameter cf_connect is missing; EventSource without a Centrifuge SDK needs /v1/sub/KEY"})
-	}
 	return mistakes
+}
+
+func isKnownParameter(name string) bool {
+	return slices.ContainsFunc(routes, func(r route) bool { return r.takes(name) })
+}
+
+// whyIgnored returns the reason for which r ignores a parameter, or "" if the parameter has an
+// effect. The list "accepted" has the names of the earlier parameters that have an effect.
+func (r route) whyIgnored(name, value string, accepted []string) string {
+	_, err := url.QueryUnescape(value)
+	isEncoded := err == nil && !strings.Contains(value, ";")
+	switch {
+	case !r.takes(name):
+		return r.path + " takes these parameters: " + cmp.Or(strings.Join(r.parameters, ", "), "none")
+	case !isEncoded:
+		return "its value is not percent-encoded"
+	case slices.Contains(accepted, name):
+		return "it is repeated, and only the first value counts"
+	case name == "format" && value != "json" && value != "protobuf":
+		return "it is neither json nor protobuf"
+	}
+	return ""
+}
+
+// describeIgnored returns the Mistake for a parameter of u that r ignores for the given cause.
+func (r route) describeIgnored(u *url.URL, name, cause string) Mistake {
+	text := fmt.Sprintf("the parameter %s is ignored, because %s", name, cause)
+	asksToResume := slices.Contains(positionParameters, name)
+	lacksMID := r.takes("mid") && u.Query().Get("mid") == ""
+	if asksToResume && lacksMID {
+		return Mistake{Text: text + "; without mid, the client gets no missed messages", LosesMessages: true}
+	}
+	return Mistake{Text: text}
 }

@@ -55,6 +55,7 @@ const (
 
 // IsSub reports whether args[0] is "sub", ignoring case. It does not check the other arguments.
 func IsSub(args [][]byte) bool {
+	// The length keeps out Unicode's other forms of the letters, which EqualFold accepts.
 	return len(args) > 0 && len(args[0]) == len("sub") && bytes.EqualFold(args[0], []byte("sub"))
 }
 
@@ -68,31 +69,52 @@ func ParseSub(args [][]byte, lim Limits) (Sub, error) {
 	if len(args) < 3 || len(args) > 6 {
 		return Sub{}, fmt.Errorf("%d arguments, want %s", len(args), subSyntax)
 	}
-	var text [5]string
-	for i, arg := range args[1:] {
-		text[i] = string(arg)
+
+	var text [6]string
+	for i := 1; i < len(args); i++ {
+		text[i] = string(args[i])
 	}
-	return newSub(text[0], text[1], text[2], text[3], text[4], lim)
+	return subText{key: text[1], heartbeat: text[2], token: text[3], version: text[4], id: text[5]}.parse(lim)
 }
 
 // ParseSubQuery parses the query of /sub?key=K&heartbeat=S[&token=T][&ver=V][&mid=M] by the rules
 // of ParseSub. It ignores other parameters. If a parameter is repeated, the first value counts.
 func ParseSubQuery(q url.Values, lim Limits) (Sub, error) {
-	return newSub(q.Get("key"), q.Get("heartbeat"), q.Get("token"), q.Get("ver"), q.Get("mid"), lim)
+	return subText{
+		key:       q.Get("key"),
+		heartbeat: q.Get("heartbeat"),
+		token:     q.Get("token"),
+		version:   q.Get("ver"),
+		id:        q.Get("mid"),
+	}.parse(lim)
 }
 
-func newSub(key, heartbeat, token, version, id string, lim Limits) (s Sub, err error) {
-	if err := message.CheckKey(key, lim.MaxKeyBytes); err != nil {
+// subText has the arguments of a Sub as the client has sent them. An absent one is empty.
+type subText struct{ key, heartbeat, token, version, id string }
+
+func (text subText) parse(lim Limits) (Sub, error) {
+	if err := message.CheckKey(text.key, lim.MaxKeyBytes); err != nil {
 		return Sub{}, err
 	}
-	s = Sub{Key: key, Token: token, Old: version == "", Base64: version == Base64Version, Resume: id != ""}
-	if s.Heartbeat, err = parseHeartbeat(heartbeat, lim.MinHeartbeat); err != nil {
+	heartbeat, err := parseHeartbeat(text.heartbeat, lim.MinHeartbeat)
+	if err != nil {
 		return Sub{}, err
 	}
-	if s.ResumeID, err = parseResumeID(id); err != nil {
+	resumeID, err := parseResumeID(text.id)
+	if err != nil {
 		return Sub{}, err
 	}
-	s.Mistake = s.findMistake(version, id)
+
+	s := Sub{
+		Key:       text.key,
+		Token:     text.token,
+		Heartbeat: heartbeat,
+		Old:       text.version == "",
+		Base64:    text.version == Base64Version,
+		Resume:    text.id != "",
+		ResumeID:  resumeID,
+	}
+	s.Mistake = s.findMistake(text.version, text.id)
 	return s, nil
 }
 
@@ -121,9 +143,10 @@ func parseResumeID(s string) (int64, error) {
 	return id, nil
 }
 
-// parseDigits parses an int64 that consists of decimal digits only, without a sign or spaces.
+// parseDigits parses an int64 that consists of decimal digits only, without a sign or spaces. The
+// text must not be empty.
 func parseDigits(s string) (int64, error) {
-	if s == "" || strings.Trim(s, "0123456789") != "" {
+	if strings.Trim(s, "0123456789") != "" {
 		return 0, errors.New("not decimal digits")
 	}
 	v, err := strconv.ParseInt(s, 10, 64)

@@ -27,20 +27,26 @@ type Options struct {
 // Patch returns a patch that turns base into target, or nil if the patch would not be shorter than
 // target.
 func Patch(base, target []byte, o Options) []byte {
-	patch, done := appendNumber(nil, len(target), '\n'), 0
+	patch := appendNumber(nil, len(target), '\n')
+	covered := 0 // The patch so far produces target[:covered].
 	for _, m := range findMatches(base, target, o.Untrusted) {
 		if o.Text {
 			m = m.wholeCharacters(target)
 		}
-		if m.length > 0 {
-			patch = appendLiteral(patch, target[done:m.at])
-			patch, done = appendNumber(appendNumber(patch, m.length, '@'), m.from, ','), m.end()
+		if m.length == 0 {
+			continue
 		}
+		patch = appendLiteral(patch, target[covered:m.at])
+		patch = appendNumber(patch, m.length, '@')
+		patch = appendNumber(patch, m.from, ',')
+		covered = m.end()
 	}
-	if done == 0 {
-		return nil
+	if covered == 0 {
+		return nil // Nothing matches, so the patch would contain the whole target.
 	}
-	patch = appendNumber(appendLiteral(patch, target[done:]), checksum(target), ';')
+
+	patch = appendLiteral(patch, target[covered:])
+	patch = appendNumber(patch, checksum(target), ';')
 	if len(patch) >= len(target) {
 		return nil
 	}
@@ -60,7 +66,7 @@ func (m match) end() int { return m.at + m.length }
 // matches are valid UTF-8.
 func (m match) wholeCharacters(target []byte) match {
 	for m.length > 0 && !utf8.RuneStart(target[m.at]) {
-		m = match{m.at + 1, m.from + 1, m.length - 1}
+		m = match{at: m.at + 1, from: m.from + 1, length: m.length - 1}
 	}
 	for m.length > 0 && m.end() < len(target) && !utf8.RuneStart(target[m.end()]) {
 		m.length--
@@ -80,6 +86,7 @@ const digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ_abcdefghijklmnopqrstuvwxyz~
 
 // appendNumber appends n, which must fit into 32 bits, and then the given terminator.
 func appendNumber[T int | uint32](patch []byte, n T, terminator byte) []byte {
+	// Each digit has six bits. The first loop skips the leading zeros.
 	shift := 30
 	for shift > 0 && n>>shift == 0 {
 		shift -= 6

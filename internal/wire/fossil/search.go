@@ -31,38 +31,58 @@ func findMatches(base, target []byte, isUntrusted bool) []match {
 
 // searchPieces matches the common start and end of the payloads, and searches the rest in pieces.
 func (s *search) searchPieces() {
-	shorter, prefix, suffix := min(len(s.base), len(s.target)), 0, 0
-	for prefix < shorter && s.base[prefix] == s.target[prefix] {
-		prefix++
-	}
-	for prefix+suffix < shorter && s.base[len(s.base)-1-suffix] == s.target[len(s.target)-1-suffix] {
-		suffix++
-	}
-	s.add(match{0, 0, prefix})
+	prefix := commonPrefix(s.base, s.target)
+	suffix := commonSuffix(s.base[prefix:], s.target[prefix:])
 	end := len(s.target) - suffix
+
+	s.add(match{at: 0, from: 0, length: prefix})
+
 	// Insertions and deletions move the rest of a document, so the window follows the matches.
-	for at, shift := prefix, 0; at < end; at += pieceBytes {
+	shift := 0 // from an offset in the target to the expected offset in the base
+	for at := prefix; at < end; at += pieceBytes {
 		from := min(max(at+shift-windowMargin, 0), len(s.base))
 		to := min(from+pieceBytes+2*windowMargin, len(s.base))
-		if longest := s.searchRange(at, min(at+pieceBytes, end), from, to); longest.length > 0 {
+		longest := s.searchRange(at, min(at+pieceBytes, end), from, to)
+		if longest.length > 0 {
 			shift = longest.from - longest.at
 		}
 	}
-	s.add(match{end, len(s.base) - suffix, suffix})
+
+	s.add(match{at: end, from: len(s.base) - suffix, length: suffix})
+}
+
+// commonPrefix returns the number of bytes with which both a and b begin.
+func commonPrefix(a, b []byte) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+// commonSuffix returns the number of bytes with which both a and b end.
+func commonSuffix(a, b []byte) (n int) {
+	for n < min(len(a), len(b)) && a[len(a)-1-n] == b[len(b)-1-n] {
+		n++
+	}
+	return n
 }
 
 // searchRange adds the matches of target[at:end] in base[from:to], and returns the longest.
 func (s *search) searchRange(at, end, from, to int) (longest match) {
+	// Package fdelta returns only a patch, so the matches are read from its commands.
 	s.scratch = fdelta.AppendCreate(s.scratch[:0], s.base[from:to], s.target[at:end])
-	_, _, patch := cutNumber(s.scratch)
+	_, _, patch := cutNumber(s.scratch) // Skip the length of the target.
+
 	for at < end {
 		length, command, rest := cutNumber(patch)
-		if command == ':' {
+		switch command {
+		case ':': // COUNT:BYTES is a literal.
 			patch = rest[length:]
-		} else {
-			m := match{at: at, length: length}
-			m.from, _, patch = cutNumber(rest)
-			m.from += from
+		default: // COUNT@OFFSET, is a match.
+			offset, _, afterOffset := cutNumber(rest)
+			patch = afterOffset
+
+			m := match{at: at, from: from + offset, length: length}
 			s.add(m)
 			if m.length > longest.length {
 				longest = m
@@ -76,7 +96,10 @@ func (s *search) searchRange(at, end, from, to int) (longest match) {
 // add adds m, and merges it with the previous match if it continues that match.
 func (s *search) add(m match) {
 	if n := len(s.matches); n > 0 {
-		if last := &s.matches[n-1]; last.end() == m.at && last.from+last.length == m.from {
+		last := &s.matches[n-1]
+		continuesInTarget := last.end() == m.at
+		continuesInBase := last.from+last.length == m.from
+		if continuesInTarget && continuesInBase {
 			last.length += m.length
 			return
 		}

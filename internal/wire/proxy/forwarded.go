@@ -21,33 +21,45 @@ var ErrDisagree = errors.New("X-Forwarded-For and Forwarded do not name the same
 // not trusted, Client ignores the addresses in the headers and returns peer. If a trusted proxy
 // does not give a usable address, Client returns the zero Addr.
 func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (client netip.Addr, forwarded bool, err error) {
-	list, standard := h["X-Forwarded-For"], h["Forwarded"]
-	switch {
-	case len(list) == 0 && len(standard) == 0 && len(h["X-Real-Ip"]) == 0:
+	if len(h["X-Forwarded-For"])+len(h["Forwarded"])+len(h["X-Real-Ip"]) == 0 {
 		return peer, false, nil
-	case !trusted(peer):
+	}
+	if !trusted(peer) {
 		return peer, true, nil
-	case len(list) == 0 && len(standard) == 0:
-		// X-Real-IP alone is not reliable: a proxy may have passed on a value that the client set.
-		return netip.Addr{}, true, nil
-	case len(standard) == 0:
-		return rightmostUntrusted(peer, xForwardedFor(list), trusted), true, nil
-	case hasOpenQuote(standard[len(standard)-1]):
-		return netip.Addr{}, true, ErrDisagree
-	case len(list) == 0:
-		return rightmostUntrusted(peer, forwardedFor(standard), trusted), true, nil
 	}
-	client = rightmostUntrusted(peer, xForwardedFor(list), trusted)
-	if client != rightmostUntrusted(peer, forwardedFor(standard), trusted) {
-		return netip.Addr{}, true, ErrDisagree
+	client, err = clientFromHeaders(h, trusted)
+	return client, true, err
+}
+
+// clientFromHeaders returns the client that the headers from a trusted proxy name.
+//
+//	X-Forwarded-For | Forwarded       | Result
+//	no              | no              | the zero Addr
+//	yes             | no              | the client in X-Forwarded-For
+//	any             | with open quote | ErrDisagree
+//	no              | yes             | the client in Forwarded
+//	yes             | yes             | their common client, or ErrDisagree
+//
+// X-Real-IP alone is not reliable, because a proxy may have passed on a value that the client set.
+func clientFromHeaders(h http.Header, trusted func(netip.Addr) bool) (netip.Addr, error) {
+	list, standard := h["X-Forwarded-For"], h["Forwarded"]
+	if len(standard) == 0 {
+		return rightmostUntrusted(xForwardedFor(list), trusted), nil
 	}
-	return client, true, nil
+	if hasOpenQuote(standard[len(standard)-1]) {
+		return netip.Addr{}, ErrDisagree
+	}
+
+	client := rightmostUntrusted(forwardedFor(standard), trusted)
+	if len(list) > 0 && client != rightmostUntrusted(xForwardedFor(list), trusted) {
+		return netip.Addr{}, ErrDisagree
+	}
+	return client, nil
 }
 
 // rightmostUntrusted returns the last address in hops that is not trusted, or the first address if
-// all are trusted. It returns the zero Addr if that hop is hidden or malformed.
-func rightmostUntrusted(peer netip.Addr, hops []string, trusted func(netip.Addr) bool) netip.Addr {
-	client := peer
+// all are trusted. It returns the zero Addr if that hop is missing, hidden or malformed.
+func rightmostUntrusted(hops []string, trusted func(netip.Addr) bool) (client netip.Addr) {
 	for _, hop := range slices.Backward(hops) {
 		client = parseHop(hop)
 		if !client.IsValid() || !trusted(client) {
@@ -82,36 +94,37 @@ func xForwardedFor(values []string) []string {
 }
 
 // forwardedFor returns the "for" parameter of each element of the Forwarded headers (RFC 7239), in
-// order. An element that does not have exactly one "for" parameter yields "". A header with an
-// unterminated quote yields a single "", because the quote must not hide an element that a proxy
-// appended after it.
+// order. A header with an unterminated quote yields a single "", because the quote must not hide an
+// element that a proxy appended after it.
 func forwardedFor(fields []string) (hops []string) {
 	for _, field := range fields {
-		if elements, terminated := splitQuoted(field, ','); terminated {
-			hops = append(hops, forParameters(elements)...)
-		} else {
+		elements, terminated := splitQuoted(field, ',')
+		if !terminated {
 			hops = append(hops, "")
+			continue
+		}
+		for _, element := range elements {
+			hops = append(hops, forParameter(element))
 		}
 	}
 	return hops
 }
 
-func forParameters(elements []string) (hops []string) {
-	for _, element := range elements {
-		found, times := "", 0
-		pairs, _ := splitQuoted(element, ';')
-		for _, pair := range pairs {
-			name, value, _ := strings.Cut(pair, "=")
-			if strings.EqualFold(strings.Trim(name, " \t"), "for") {
-				found, times = unquote(strings.Trim(value, " \t")), times+1
-			}
+// forParameter returns the "for" parameter of an element, or "" unless there is exactly one.
+func forParameter(element string) (hop string) {
+	count := 0
+	pairs, _ := splitQuoted(element, ';')
+	for _, pair := range pairs {
+		name, value, _ := strings.Cut(pair, "=")
+		if strings.EqualFold(strings.Trim(name, " \t"), "for") {
+			hop = unquote(strings.Trim(value, " \t"))
+			count++
 		}
-		if times != 1 {
-			found = ""
-		}
-		hops = append(hops, found)
 	}
-	return hops
+	if count != 1 {
+		return ""
+	}
+	return hop
 }
 
 func hasOpenQuote(field string) bool {

@@ -25,6 +25,7 @@ func parseLine(b []byte) (Header, error) {
 	if !crlf {
 		return Header{}, fmt.Errorf("%w: the line does not end in CRLF", ErrMalformed)
 	}
+
 	h := Header{Size: end + 1}
 	fields := strings.Split(text[len(linePrefix):], " ")
 	if fields[0] == "UNKNOWN" {
@@ -33,11 +34,14 @@ func parseLine(b []byte) (Header, error) {
 	if len(fields) != 5 {
 		return Header{}, fmt.Errorf("%w: %d words behind PROXY, not 5", ErrMalformed, len(fields))
 	}
-	source, err := parseLineAddr(fields[0], fields[1], fields[3])
-	if err == nil {
-		_, err = parseLineAddr(fields[0], fields[2], fields[4])
-	}
+
+	family := fields[0]
+	source, err := parseLineAddr(family, fields[1], fields[3])
 	if err != nil {
+		return Header{}, err
+	}
+	// The destination is only checked.
+	if _, err := parseLineAddr(family, fields[2], fields[4]); err != nil {
 		return Header{}, err
 	}
 	h.Source = source
@@ -46,12 +50,22 @@ func parseLine(b []byte) (Header, error) {
 
 func parseLineAddr(family, host, port string) (netip.AddrPort, error) {
 	addr, err := netip.ParseAddr(host)
-	if err != nil || addr.Zone() != "" || !(family == "TCP4" && addr.Is4() || family == "TCP6" && addr.Is6()) {
+	if err != nil || addr.Zone() != "" || family != familyOf(addr) {
 		return netip.AddrPort{}, fmt.Errorf("%w: %q is no address of %q", ErrMalformed, host, family)
 	}
-	n, err := strconv.ParseUint(port, 10, 16)
-	if err != nil || strconv.FormatUint(n, 10) != port {
+
+	// The comparison fails for a text that is no 16-bit number, and also for leading zeros.
+	n, _ := strconv.ParseUint(port, 10, 16)
+	if strconv.FormatUint(n, 10) != port {
 		return netip.AddrPort{}, fmt.Errorf("%w: %q is no port", ErrMalformed, port)
 	}
 	return netip.AddrPortFrom(addr.Unmap(), uint16(n)), nil
+}
+
+// familyOf returns the word with which a line announces addresses like addr.
+func familyOf(addr netip.Addr) string {
+	if addr.Is4() {
+		return "TCP4"
+	}
+	return "TCP6"
 }

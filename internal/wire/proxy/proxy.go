@@ -39,14 +39,8 @@ const MaxSize = 16 + 1<<16 - 1
 func Parse(b []byte) (Header, error) {
 	switch {
 	case matchesPrefix(b, signature):
-		if len(b) < len(signature) {
-			return Header{}, nil
-		}
 		return parseBinary(b)
 	case matchesPrefix(b, linePrefix):
-		if len(b) < len(linePrefix) {
-			return Header{}, nil
-		}
 		return parseLine(b)
 	}
 	return Header{}, ErrNone

@@ -1,5 +1,8 @@
 package resp
 
+// A parser that returns the size 0 has consumed nothing. Its error then says why: it is nil if the
+// input is only incomplete.
+
 // Limits holds the limits for one command. Each must be positive: zero allows nothing.
 type Limits struct {
 	MaxArgs     int // maximum number of arguments, including the command's name
@@ -19,11 +22,11 @@ func ParseCommand(args [][]byte, buf []byte, lim Limits) (out [][]byte, n int, e
 // If the first argument is incomplete, n is 0 and err is nil.
 func ParseName(buf []byte, lim Limits) (name []byte, n int, err error) {
 	_, n, err = parseCount(buf, '*', lim)
-	if n == 0 || err != nil {
+	if n == 0 {
 		return nil, 0, err
 	}
 	name, size, err := parseArgument(buf[n:], n, lim)
-	if size == 0 || err != nil {
+	if size == 0 {
 		return nil, 0, err
 	}
 	return name, n + size, nil
@@ -38,12 +41,12 @@ func ParsePush(args [][]byte, buf []byte, lim Limits) (out [][]byte, n int, err 
 func parseBulks(args [][]byte, buf []byte, kind byte, lim Limits) (out [][]byte, n int, err error) {
 	out = args[:0]
 	count, n, err := parseCount(buf, kind, lim)
-	if n == 0 || err != nil {
+	if n == 0 {
 		return out, 0, err
 	}
 	for range count {
 		data, size, err := parseArgument(buf[n:], n, lim)
-		if size == 0 || err != nil {
+		if size == 0 {
 			return out, 0, err
 		}
 		out = append(out, data)
@@ -57,7 +60,7 @@ func parseBulks(args [][]byte, buf []byte, kind byte, lim Limits) (out [][]byte,
 func parseCount(buf []byte, kind byte, lim Limits) (count, n int, err error) {
 	count, n, err = parseHeader(buf, kind)
 	switch {
-	case n == 0 || err != nil:
+	case n == 0:
 		return 0, 0, err
 	case count < 1:
 		return 0, 0, errorf("empty command")
@@ -71,7 +74,7 @@ func parseCount(buf []byte, kind byte, lim Limits) (count, n int, err error) {
 // that precede this string. If the string is incomplete, size is 0 and err is nil.
 func parseArgument(buf []byte, used int, lim Limits) (data []byte, size int, err error) {
 	length, head, err := parseHeader(buf, '$')
-	if head == 0 || err != nil {
+	if head == 0 {
 		return nil, 0, err
 	}
 	switch total := used + head + length + len(crlf); {

@@ -6,13 +6,11 @@ import "strings"
 // CR LF.
 func parseInline(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	end, err := findLineEnd(buf, '\n', "too big inline request")
-	if end < 0 || err != nil {
+	if end < 0 {
 		return out, 0, err
 	}
-	line := buf[:end]
-	if end > 0 && line[end-1] == '\r' {
-		line = line[:end-1]
-	}
+
+	line := buf[:end] // A final CR is white space.
 	for {
 		for len(line) > 0 && isSpace(line[0]) {
 			line = line[1:]
@@ -29,7 +27,8 @@ func parseInline(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 		case len(arg) > lim.MaxArgBytes:
 			return out, 0, tooLongError(len(arg), 0, lim)
 		}
-		out, line = append(out, arg), line[size:]
+		out = append(out, arg)
+		line = line[size:]
 	}
 }
 
@@ -53,15 +52,19 @@ func parseQuoted(arg, line []byte, at int) ([]byte, int) {
 	quote := line[at-1]
 	for at < len(line) {
 		c, size := line[at], 1
-		switch {
-		case c == quote:
+		if c == quote {
 			return arg, endAfterQuote(line, at+1)
-		case c == '\\' && at+1 < len(line) && quote == '"':
+		}
+
+		mayEscape := c == '\\' && at+1 < len(line)
+		switch {
+		case mayEscape && quote == '"':
 			c, size = parseEscape(line[at+1:])
-		case c == '\\' && at+1 < len(line) && line[at+1] == '\'':
+		case mayEscape && line[at+1] == '\'':
 			c, size = '\'', 2
 		}
-		arg, at = append(arg, c), at+size
+		arg = append(arg, c)
+		at += size
 	}
 	return nil, 0
 }
@@ -85,7 +88,7 @@ func parseEscape(text []byte) (c byte, size int) {
 		}
 	}
 	if at := strings.IndexByte("nrtba", text[0]); at >= 0 {
-		return "\n\r\t\b\a"[at], 2
+		return "\n\r\t\b\a"[at], 2 // the character that the letter stands for
 	}
 	return text[0], 2
 }
@@ -104,4 +107,10 @@ func hexValue(c byte) int {
 }
 
 // isSpace reports whether c is white space, like isspace in C.
-func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
+func isSpace(c byte) bool {
+	switch c {
+	case ' ', '\t', '\n', '\v', '\f', '\r':
+		return true
+	}
+	return false
+}

@@ -12,21 +12,30 @@ type Progress struct {
 // arguments that earlier calls found complete, so buf must begin with the same bytes in each call.
 // If Incomplete returns false, the caller parses buf, which may still turn out to be incomplete.
 func (p *Progress) Incomplete(buf []byte, lim Limits) bool {
-	if len(buf) == 0 || buf[0] != '*' || len(buf) >= lim.MaxBytes {
+	// ParseRequest decides about all other input, and reports all errors.
+	isArray := len(buf) > 0 && buf[0] == '*'
+	if !isArray || len(buf) >= lim.MaxBytes {
 		return false
 	}
+
 	if p.Offset == 0 {
-		count, n, err := parseAnyHeader(buf, true)
-		if n == 0 || err != nil || count > lim.MaxArgs {
+		count, n, _ := parseCountHeader(buf)
+		if n == 0 || count > lim.MaxArgs {
 			return false
 		}
-		p.Offset, p.Left = n, count
+		p.Offset = n
+		p.Left = count
 	}
+
 	for ; p.Left > 0; p.Left-- {
-		length, head, err := parseAnyHeader(buf[p.Offset:], false)
-		if head == 0 || err != nil {
-			return err == nil
+		length, head, err := parseLengthHeader(buf[p.Offset:])
+		if err != nil {
+			return false
 		}
+		if head == 0 {
+			return true
+		}
+
 		end := p.Offset + head + length + len(crlf)
 		if length > lim.MaxArgBytes || end > lim.MaxBytes {
 			return false

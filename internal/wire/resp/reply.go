@@ -16,7 +16,7 @@ func ParseReply(buf []byte, maxBytes int) (kind byte, data []byte, n int, err er
 	default:
 		err = errorf("%q where a reply is due", buf[0])
 	}
-	if n == 0 || err != nil {
+	if n == 0 {
 		return 0, nil, 0, err
 	}
 	return buf[0], data, n, nil
@@ -25,7 +25,7 @@ func ParseReply(buf []byte, maxBytes int) (kind byte, data []byte, n int, err er
 // parseBulk parses "$LEN\r\nDATA\r\n".
 func parseBulk(buf []byte, maxBytes int) (data []byte, n int, err error) {
 	length, head, err := parseHeader(buf, '$')
-	if head == 0 || err != nil {
+	if head == 0 {
 		return nil, 0, err
 	}
 	if length > maxBytes {

@@ -34,98 +34,126 @@ func ParseRequest(args [][]byte, buf []byte, lim Limits, inline bool) (out [][]b
 	default:
 		return args[:0], 0, wrongTypeError('*', buf[0])
 	}
-	if n == 0 && err == nil && len(buf) == lim.MaxBytes {
+
+	// A request that fills the limit and is still incomplete can only exceed it.
+	isIncomplete := n == 0 && err == nil
+	if isIncomplete && len(buf) == lim.MaxBytes {
 		err = tooLongError(0, len(buf)+1, lim)
 	}
 	return out, n, err
 }
 
-// parseArray parses an array of bulk strings.
+// parseArray parses an array of bulk strings. It tries the fast path first for each header.
 func parseArray(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	count, n := parseShortHeader(buf)
 	if n == 0 {
 		var err error
-		count, n, err = parseAnyHeader(buf, true)
-		if n == 0 || err != nil {
+		count, n, err = parseCountHeader(buf)
+		if n == 0 {
 			return out, 0, err
 		}
 	}
 	if count > lim.MaxArgs {
 		return out, 0, tooManyArgsError(count, lim)
 	}
+
 	for range count {
-		length, head := 0, 0
+		var length, head int
 		if n < len(buf) && buf[n] == '$' {
 			length, head = parseShortHeader(buf[n:])
 		}
 		if head == 0 {
 			var err error
-			length, head, err = parseAnyHeader(buf[n:], false)
-			if head == 0 || err != nil {
+			length, head, err = parseLengthHeader(buf[n:])
+			if head == 0 {
 				return out, 0, err
 			}
 		}
-		from := n + head
-		n = from + length + len(crlf)
+
+		start := n + head
+		end := start + length
+		n = end + len(crlf)
 		if length > lim.MaxArgBytes || n > lim.MaxBytes {
 			return out, 0, tooLongError(length, n, lim)
 		}
 		if n > len(buf) {
 			return out, 0, nil
 		}
-		out = append(out, buf[from:from+length:from+length])
+		out = append(out, buf[start:end:end])
 	}
 	return out, n, nil
 }
 
-// parseShortHeader is the fast path for a line such as "*3\r\n". It handles the common case of a
-// complete line with at most eight digits, whose value is therefore below all limits of Redis. In
-// any other case n is 0.
+// parseShortHeader is the fast path for a line such as "*3\r\n", whose first byte the caller has
+// checked. It handles the common case of a complete line with at most eight digits, whose value is
+// therefore below all limits of Redis. In any other case n is 0. It must stay small enough for the
+// compiler to inline it.
 func parseShortHeader(buf []byte) (value, n int) {
 	for at := 1; at < len(buf) && at <= maxDigits; at++ {
-		switch c := buf[at]; {
-		case '0' <= c && c <= '9':
+		c := buf[at]
+		if '0' <= c && c <= '9' {
 			value = value*10 + int(c-'0')
-		case c == '\r' && at+1 < len(buf) && at > 1 && (buf[1] != '0' || at == 2):
-			return value, at + len(crlf)
-		default:
-			return 0, 0
+			continue
 		}
+
+		// The line must end here, after at least one digit.
+		if c != '\r' || at+1 == len(buf) || at == 1 {
+			break
+		}
+		// Only a single digit may be a leading zero.
+		if buf[1] == '0' && at > 2 {
+			break
+		}
+		return value, at + len(crlf)
 	}
 	return 0, 0
 }
 
-// parseAnyHeader parses a line that announces the number of arguments (if isCount is true) or the
-// length of an argument. If the line is incomplete, n is 0 and err is nil. A negative count is
-// returned as 0.
-func parseAnyHeader(buf []byte, isCount bool) (value, n int, err error) {
-	reason := "too big bulk count string"
-	if isCount {
-		reason = "too big mbulk count string"
-	}
-	end, err := findLineEnd(buf, '\r', reason)
-	switch {
-	case err != nil:
+// parseCountHeader parses the line that announces the number of arguments. A negative count is
+// returned as 0. If the line is incomplete or invalid, n is 0.
+func parseCountHeader(buf []byte) (count, n int, err error) {
+	line, n, err := cutHeader(buf, "too big mbulk count string")
+	if n == 0 {
 		return 0, 0, err
-	case end < 0 || end+1 == len(buf):
-		return 0, 0, nil
-	case !isCount && buf[0] != '$':
+	}
+	v, ok := parseInteger(line[len("*"):])
+	if !ok || v > math.MaxInt32 {
+		return 0, 0, protocolError("invalid multibulk length")
+	}
+	return int(max(v, 0)), n, nil
+}
+
+// parseLengthHeader parses the line that announces the length of an argument. If the line is
+// incomplete or invalid, n is 0.
+func parseLengthHeader(buf []byte) (length, n int, err error) {
+	line, n, err := cutHeader(buf, "too big bulk count string")
+	if n == 0 {
+		return 0, 0, err
+	}
+	if buf[0] != '$' {
 		return 0, 0, wrongTypeError('$', buf[0])
 	}
-	v, ok := parseInteger(buf[1:end])
-	switch {
-	case isCount && (!ok || v > math.MaxInt32):
-		return 0, 0, protocolError("invalid multibulk length")
-	case !isCount && (!ok || v < 0 || v > maxBulk):
+	v, ok := parseInteger(line[len("$"):])
+	if !ok || v < 0 || v > maxBulk {
 		return 0, 0, protocolError("invalid bulk length")
 	}
-	return int(max(v, 0)), end + len(crlf), nil
+	return int(v), n, nil
+}
+
+// cutHeader returns the first line of buf, and its size with the line end. Like Redis, it takes any
+// byte after the CR for the LF. If the line is incomplete or too long, n is 0.
+func cutHeader(buf []byte, tooLongReason string) (line []byte, n int, err error) {
+	end, err := findLineEnd(buf, '\r', tooLongReason)
+	if end < 0 || end+len(crlf) > len(buf) {
+		return nil, 0, err
+	}
+	return buf[:end], end + len(crlf), nil
 }
 
 // findLineEnd returns the index of the byte that terminates the first line of buf, or -1 if that
 // byte has not arrived yet. The parameter "end" is the terminator to look for. If the line is too
-// long, findLineEnd returns an error with the given reason. A terminator after a NUL byte is not
-// found, because Redis searches for it with strchr.
+// long, findLineEnd returns -1 and an error with the given reason. A terminator after a NUL byte is
+// not found, because Redis searches for it with strchr.
 func findLineEnd(buf []byte, end byte, reason string) (at int, err error) {
 	within := buf[:min(len(buf), maxLine+1)]
 	at = bytes.IndexByte(within, end)
@@ -133,7 +161,7 @@ func findLineEnd(buf []byte, end byte, reason string) (at int, err error) {
 	case at >= 0 && bytes.IndexByte(within[:at], 0) < 0:
 		return at, nil
 	case len(buf) > maxLine:
-		return 0, protocolError(reason)
+		return -1, protocolError(reason)
 	}
 	return -1, nil
 }
@@ -142,7 +170,10 @@ func findLineEnd(buf []byte, end byte, reason string) (at int, err error) {
 // zeros and surrounding spaces.
 func parseInteger(text []byte) (v int64, ok bool) {
 	digits := bytes.TrimPrefix(text, []byte("-"))
-	if len(digits) == 0 || digits[0] == '+' || digits[0] == '0' && len(text) > 1 {
+	if len(digits) == 0 || digits[0] == '+' {
+		return 0, false
+	}
+	if digits[0] == '0' && len(text) > 1 { // This also rejects "-0".
 		return 0, false
 	}
 	v, err := strconv.ParseInt(string(text), 10, 64)

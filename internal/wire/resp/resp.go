@@ -12,6 +12,7 @@
 //   - The result does not depend on how the input was split into reads.
 //   - Parsing an incomplete command again from its start takes time proportional to the number of
 //     arguments, not to the number of bytes.
+//   - The number of consumed bytes is 0 if the input is incomplete, and also with every error.
 //
 // The package does no I/O and does not interpret commands.
 package resp
@@ -32,7 +33,7 @@ func parseBody(buf []byte, head, length int) (data []byte, size int, err error) 
 		return nil, 0, nil
 	}
 	size, err = parseLineEnd(buf, end)
-	if size == 0 || err != nil {
+	if size == 0 {
 		return nil, 0, err
 	}
 	return buf[head:end:end], size, nil
@@ -49,7 +50,8 @@ func parseHeader(buf []byte, kind byte) (value, n int, err error) {
 	}
 	at := 1
 	for at < len(buf) && '0' <= buf[at] && buf[at] <= '9' {
-		if at > maxDigits || at > 1 && value == 0 {
+		hasLeadingZero := at > 1 && value == 0
+		if at > maxDigits || hasLeadingZero {
 			return 0, 0, errorf("number after %q is too long", kind)
 		}
 		value = value*10 + int(buf[at]-'0')

@@ -92,10 +92,10 @@ func parseClose(payload []byte) (code int, reason string, err error) {
 // section 7.4, and 1012 to 1014 from the IANA registry.
 func isSendable(code int) bool {
 	switch {
-	case code >= 3000:
-		return code < 5000
-	case code >= CloseInvalidData:
-		return code <= 1014
+	case CloseNormal <= code && code <= CloseUnsupported:
+		return true
+	case CloseInvalidData <= code && code <= 1014:
+		return true
 	}
-	return code >= CloseNormal && code <= CloseUnsupported
+	return 3000 <= code && code < 5000 // These codes belong to libraries and applications.
 }

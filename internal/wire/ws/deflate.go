@@ -66,14 +66,17 @@ type inflater struct {
 func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 	f.reset(data)
 	err := f.readAll(limit)
-	f.in.data, data = nil, f.in.data
+	unread := f.in.data
+	f.in.data = nil // The inflater must not keep the caller's buffer alive.
+
+	// Only the empty block of section 7.2.3.4, a single zero byte, may follow a final block.
+	hasExcess := len(unread) > 0 && string(unread) != "\x00"
 	switch {
 	case len(f.out) > limit:
 		return nil, tooBigError(limit)
 	case err != nil:
 		return nil, &CloseError{Code: CloseInvalidData, Reason: "message is not deflated data"}
-	case len(data) > 1 || len(data) == 1 && data[0] != 0:
-		// Only the empty block of section 7.2.3.4 may follow a final block.
+	case hasExcess:
 		return nil, &CloseError{Code: CloseInvalidData, Reason: "data after the final block of deflated data"}
 	}
 	return f.out, nil

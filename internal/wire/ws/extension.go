@@ -2,7 +2,6 @@ package ws
 
 import (
 	"net/http"
-	"strconv"
 	"strings"
 )
 
@@ -44,19 +43,19 @@ type param struct {
 // so commas and semicolons are always separators. An empty list element is valid and yields an
 // empty offer.
 func parseOffer(item string) (o offer, ok bool) {
-	head, rest, more := strings.Cut(item, ";")
-	o.name = strings.Trim(head, " \t")
-	if o.name == "" && !more {
-		return o, true
+	name, params, hasParams := strings.Cut(item, ";")
+	o.name = strings.Trim(name, " \t")
+	if !hasParams {
+		return o, o.name == "" || isToken(o.name)
 	}
 	if !isToken(o.name) {
-		return o, false
+		return offer{}, false
 	}
-	for more {
-		head, rest, more = strings.Cut(rest, ";")
-		p, ok := parseParam(head)
+
+	for text := range strings.SplitSeq(params, ";") {
+		p, ok := parseParam(text)
 		if !ok {
-			return o, false
+			return offer{}, false
 		}
 		o.params = append(o.params, p)
 	}
@@ -70,7 +69,10 @@ func parseParam(s string) (p param, ok bool) {
 	if n := len(p.value); n >= 2 && p.value[0] == '"' && p.value[n-1] == '"' {
 		p.value = p.value[1 : n-1]
 	}
-	return p, isToken(p.name) && (!p.hasValue || isToken(p.value))
+	if p.hasValue && !isToken(p.value) {
+		return param{}, false
+	}
+	return p, isToken(p.name)
 }
 
 // isToken reports whether s is an HTTP token. See RFC 9110 section 5.6.2.
@@ -121,6 +123,9 @@ func (p param) isSupported() bool {
 
 // isWindowBits reports whether s is a decimal number from 8 to 15 without leading zeros.
 func isWindowBits(s string) bool {
-	bits, err := strconv.Atoi(s)
-	return err == nil && 8 <= bits && bits <= 15 && s == strconv.Itoa(bits)
+	switch s {
+	case "8", "9", "10", "11", "12", "13", "14", "15":
+		return true
+	}
+	return false
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -143,5 +142,5 @@ func (e *HandshakeError) Response() []byte {
 	if e.RetryAfter > 0 {
 		head = append(head, "Retry-After: "+e.RetryAfterSeconds())
 	}
-	return []byte(strings.Join(slices.Concat(head, []string{"", e.Reason + "\n"}), "\r\n"))
+	return []byte(strings.Join(head, "\r\n") + "\r\n\r\n" + e.Reason + "\n")
 }

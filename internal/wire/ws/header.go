@@ -29,6 +29,7 @@ func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header
 	h.compressed = buf[0]&rsv1Bit != 0
 	h.op = Op(buf[0] & opBits)
 	h.masked = buf[1]&maskBit != 0
+
 	if err := h.checkBits(buf[0], p.Client, deflate); err != nil {
 		return h, err
 	}
@@ -39,12 +40,17 @@ func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header
 	if at == 0 || err != nil {
 		return h, err
 	}
-	if left := p.MaxMessage - part.size(); !h.op.isControl() && h.length > left {
+
+	// A control frame is no part of the message whose fragments surround it.
+	room := p.MaxMessage - part.received()
+	if !h.op.isControl() && h.length > room {
 		if !p.KeepStart {
 			return h, tooBigError(p.MaxMessage)
 		}
-		h.tooBig, h.length = true, max(left, 0)
+		h.tooBig = true
+		h.length = max(room, 0)
 	}
+
 	h.parseMask(buf, at)
 	return h, nil
 }
@@ -52,12 +58,13 @@ func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header
 // checkBits checks the flag bits and the opcode. These checks depend only on which side is parsing
 // and on whether compression was negotiated, not on earlier frames.
 func (h *header) checkBits(first byte, client, deflate bool) error {
+	beginsMessage := h.op == Text || h.op == Binary
 	switch {
 	case first&rsv23Bits != 0, h.compressed && !deflate:
 		return protocolError("reserved bit set")
 	case h.op.isReserved():
 		return protocolError("reserved opcode %#x", byte(h.op))
-	case h.compressed && (h.op.isControl() || h.op == Continuation):
+	case h.compressed && !beginsMessage:
 		return protocolError("compressed bit on opcode %#x", byte(h.op))
 	case h.masked && client:
 		return protocolError("masked frame from the server")
@@ -88,21 +95,25 @@ func (h *header) checkFragmentation(part *Assembly, length byte) error {
 // parseLength parses the payload length. It returns the offset after the length field, or 0 if the
 // field is incomplete.
 func (h *header) parseLength(buf []byte) (at int, err error) {
-	switch short := buf[1] & lengthBits; {
-	case short < length16:
+	switch short := buf[1] & lengthBits; short {
+	case length16:
+		if len(buf) < 4 {
+			return 0, nil
+		}
+		h.length = int(binary.BigEndian.Uint16(buf[2:]))
+		if h.length < length16 {
+			return 0, protocolError("length %d in 2 bytes", h.length)
+		}
+		return 4, nil
+	case length64:
+		if len(buf) < 10 {
+			return 0, nil
+		}
+		return 10, h.setLength64(binary.BigEndian.Uint64(buf[2:]))
+	default:
 		h.length = int(short)
 		return 2, nil
-	case short == length16 && len(buf) >= 4:
-		length := binary.BigEndian.Uint16(buf[2:])
-		if length < length16 {
-			return 0, protocolError("length %d in 2 bytes", length)
-		}
-		h.length = int(length)
-		return 4, nil
-	case short == length64 && len(buf) >= 10:
-		return 10, h.setLength64(binary.BigEndian.Uint64(buf[2:]))
 	}
-	return 0, nil
 }
 
 // setLength64 validates and stores a length from the 8-byte form of the length field.

@@ -63,7 +63,11 @@ func (p *Parser) Next(buf []byte, part *Assembly, deflate bool) (msg Message, n 
 		next = part
 		msg, err = parseControl(h.op, payload)
 	case h.tooBig:
-		err = p.tooBigWithStart(part.finish(h, payload))
+		_, compressed, start := part.finish(h, payload)
+		if compressed {
+			start = p.inflater.inflateStart(start, p.MaxMessage)
+		}
+		err = p.tooBigWithStart(start)
 	case h.fin:
 		msg, err = p.finishMessage(part.finish(h, payload))
 	default:
@@ -87,10 +91,11 @@ func parseControl(op Op, payload []byte) (msg Message, err error) {
 // finishMessage inflates and validates a complete payload and returns it as a Message.
 func (p *Parser) finishMessage(op Op, compressed bool, data []byte) (msg Message, err error) {
 	if compressed {
-		if data, err = p.inflater.inflate(data, p.MaxMessage); err != nil {
-			if p.KeepStart && len(p.inflater.out) > p.MaxMessage {
-				err = p.tooBigWithStart(op, false, p.inflater.out)
-			}
+		data, err = p.inflater.inflate(data, p.MaxMessage)
+		if p.KeepStart && len(p.inflater.out) > p.MaxMessage {
+			return Message{}, p.tooBigWithStart(p.inflater.out)
+		}
+		if err != nil {
 			return Message{}, err
 		}
 	}
@@ -102,17 +107,14 @@ func (p *Parser) finishMessage(op Op, compressed bool, data []byte) (msg Message
 
 // tooBigWithStart returns the error for an oversized message, with the given beginning of the
 // message in CloseError.Start.
-func (p *Parser) tooBigWithStart(_ Op, compressed bool, start []byte) error {
+func (p *Parser) tooBigWithStart(start []byte) error {
 	err := tooBigError(p.MaxMessage)
 	err.Start = start
-	if compressed {
-		err.Start = p.inflater.inflateStart(start, p.MaxMessage)
-	}
 	return err
 }
 
-// size returns the number of payload bytes received so far.
-func (a *Assembly) size() int {
+// received returns the number of payload bytes received so far.
+func (a *Assembly) received() int {
 	if a == nil {
 		return 0
 	}

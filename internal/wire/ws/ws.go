@@ -37,7 +37,13 @@ const (
 func (op Op) isControl() bool { return op&0x8 != 0 }
 
 // isReserved reports whether RFC 6455 leaves op undefined.
-func (op Op) isReserved() bool { return op > Pong || op > Binary && op < Close }
+func (op Op) isReserved() bool {
+	switch op {
+	case Continuation, Text, Binary, Close, Ping, Pong:
+		return false
+	}
+	return true
+}
 
 // The bits and fields of a frame's first two bytes, RFC 6455 section 5.2.
 const (
