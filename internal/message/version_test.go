@@ -2,6 +2,7 @@ package message_test
 
 import (
 	"reflect"
+	"strings"
 	"testing"
 
 	"gopush/internal/message"
@@ -15,5 +16,13 @@ func TestOptionsAreStoredButClientsSeeOnlyTheVersion(t *testing.T) {
 	}
 	if got, want := string(meta.AppendMembers(nil)), `,"name":"a\"b","first_id":"1797964219429-7236"`; got != want {
 		t.Errorf("AppendMembers returns %s, want %s", got, want)
+	}
+
+	m := message.Message{ID: 4, Payload: []byte("1"), Meta: meta}
+	if got := string(m.AppendJSON(nil, false, false)); !strings.Contains(got, `"first_id"`) {
+		t.Errorf("clients get %s, want the version too", got)
+	}
+	if got, want := string(m.AppendJSON(nil, true, false)), `{"msg":"1","mid":4,"gid":0}`; got != want {
+		t.Errorf("the oldest clients get %s, want %s", got, want)
 	}
 }

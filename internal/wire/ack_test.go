@@ -1,6 +1,7 @@
 package wire_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -20,7 +21,7 @@ var validAcks = []struct {
 }
 
 var invalidAcks = []string{
-	"x", "ax", "ACK", "ack\r", "*3", "ack \n", "ack 4\r\n", "ack 4 \r\n", "ack  4 d\n", "ack -4 d\n", "ack SECRET 4\n",
+	"x", "ax", "4 d\n", "ACK", "ack\r", "*3", "ack \n", "ack 4\r\n", "ack 4 \r\n", "ack  4 d\n", "ack -4 d\n", "ack SECRET 4\n",
 	"ack 9223372036854775808 d\n", "ack 4 a\tb\n", "ack 4 \xff\n", "ack 4 " + strings.Repeat("d", 129) + "\n",
 	"ack " + strings.Repeat("0", 33) + " d\n", "ack " + strings.Repeat("4", 200),
 }
@@ -72,4 +73,23 @@ func FuzzParseAckLine(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestRefusedAckGetsACodeAndNoDetails(t *testing.T) {
+	t.Parallel()
+	a, err := wire.ParseAck([]byte("ack 4 d"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for cause, want := range map[error]string{
+		message.ErrNotIssued:          "-k 4 bad_id\r\n",
+		message.ErrAnonymous:          "-k 4 anonymous\r\n",
+		message.ErrToken:              "-k 4 token\r\n",
+		message.Exhausted("too many"): "-k 4 unavailable store unavailable: too many\r\n",
+		errors.New("db.internal"):     "-k 4 unavailable\r\n",
+	} {
+		if got := a.AppendAnswer(nil, cause); string(got) != want {
+			t.Errorf("AppendAnswer(%v) = %q, want %q", cause, got, want)
+		}
+	}
 }

@@ -15,6 +15,7 @@ import (
 func TestAppend(t *testing.T) {
 	t.Parallel()
 	m := message.Message{Key: "a b", ID: 17000000000000004, Prev: 8, Payload: []byte(` {"a": 1}`)}
+	binary := message.Message{Key: "k", ID: 4, Payload: []byte{0xff}}
 	fields := message.Message{Key: "k", ID: 17000000000000004, Form: message.Fields, Payload: []byte("*4\r\n$1\r\nb\r\n$1\r\n1\r\n$1\r\na\r\n$0\r\n\r\n")}
 	for _, tt := range []struct {
 		name string
@@ -28,6 +29,7 @@ func TestAppend(t *testing.T) {
 		{"WebSocket", wire.Bare, &m, `{"msg":{"a":1},"mid":17000000000000004,"gid":0}`},
 		{"WebSocket, old and resumed", wire.Bare | wire.Old | wire.Prev, &m, `{"msg":" {\"a\": 1}","mid":17000000000000004,"gid":0,"prev":8}`},
 		{"fields", wire.Bare, &fields, `{"msg":{"b":"1","a":""},"mid":17000000000000004,"gid":0}`},
+		{"exact bytes", wire.Bare | (&wire.Sub{Base64: true}).Variant(), &binary, "{\"msg\":\"\ufffd\"," + `"mid":4,"gid":0,"base64":"/w=="}`},
 		{"fields, old", wire.Old, &fields, "$66\r\n" + `{"msg":"{\"b\":\"1\",\"a\":\"\"}","mid":17000000000000004,"gid":0}` + "\r\n"},
 	} {
 		if got := tt.v.Append([]byte("before"), tt.m.Key, tt.m); string(got) != "before"+tt.want {

@@ -127,7 +127,7 @@ func TestParseSubRefusesOtherCommands(t *testing.T) {
 
 func TestIsSub(t *testing.T) {
 	t.Parallel()
-	for name, want := range map[string]bool{"sub": true, "SUB": true, "Sub": true, "": false, "su": false, "subs": false, "ſub": false} {
+	for name, want := range map[string]bool{"sub": true, "SUB": true, "Sub": true, "": false, "su": false, "get": false, "subs": false, "ſub": false} {
 		if got := wire.IsSub(args(name)); got != want {
 			t.Errorf("IsSub(%q) = %v, want %v", name, got, want)
 		}
@@ -203,6 +203,15 @@ func BenchmarkParseSub(b *testing.B) {
 	for b.Loop() {
 		if _, err := wire.ParseSub(in, limits()); err != nil {
 			b.Fatal(err)
+		}
+	}
+}
+
+func TestWrongNumberOfArgumentsIsAnsweredWithTheSyntax(t *testing.T) {
+	t.Parallel()
+	for _, in := range [][][]byte{args("sub", "k"), args("sub", "k", "30", "t", "1", "4", "x")} {
+		if _, err := wire.ParseSub(in, limits()); err == nil || !strings.Contains(err.Error(), "want sub KEY HEARTBEAT") {
+			t.Errorf("ParseSub(%q) = %v, want the syntax", in, err)
 		}
 	}
 }

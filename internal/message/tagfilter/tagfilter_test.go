@@ -37,6 +37,7 @@ func TestComparisons(t *testing.T) {
 		`"cmp":"sw","val":"ab"`: "100", `"cmp":"ew","val":"ab"`: "000", `"cmp":"ew","val":"0"`: "010", `"cmp":"ct","val":"b"`: "100",
 		`"cmp":"gt","val":"9"`: "010", `"cmp":"gt","val":"10"`: "000", `"cmp":"gte","val":"10.0"`: "010",
 		`"cmp":"lt","val":"10"`: "000", `"cmp":"lte","val":"+010"`: "010", `"cmp":"lt","val":"1e3"`: "000",
+		`"cmp":"gt","val":"1e3"`:                                                         "000",
 		`"op":"not","nodes":[{"key":"a","cmp":"gt","val":"9"}]`:                          "101",
 		`"op":"and","nodes":[{"key":"a","cmp":"ex"},{"key":"a","cmp":"neq","val":"10"}]`: "100",
 		`"op":"or","nodes":[{"key":"a","cmp":"nex"},{"key":"a","cmp":"eq","val":"10"}]`:  "011",
@@ -96,6 +97,11 @@ func TestBadTreesAreRefusedWithTheCause(t *testing.T) {
 		`{"key":"a","cmp":"eq"}`:           "needs val,",
 		`{"key":"a","cmp":"in","val":"x"}`: "needs vals",
 		`{"key":"a","cmp":"ex","val":"x"}`: "neither",
+
+		`{"key":"a","cmp":"nex","vals":["x"]}`:          "neither",
+		`{"key":"a","cmp":"in"}`:                        "needs vals",
+		`{"key":"a","cmp":"in","val":"x","vals":["x"]}`: "needs vals",
+		`{"key":"a","cmp":"eq","val":"x","vals":["x"]}`: "needs val,",
 	} {
 		if _, err := fromJSON(t, text); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%.80s: %v, want %q", text, err, want)
@@ -115,6 +121,7 @@ func TestConditionsEqualTheirTrees(t *testing.T) {
 		`a*=x`:            `{"key":"a","cmp":"ct","val":"x"}`,
 		`a>=-1.5`:         `{"key":"a","cmp":"gte","val":"-1.5"}`,
 		`a`:               `{"key":"a","cmp":"ex"}`,
+		`a=x\ `:           `{"key":"a","cmp":"in","vals":["x "]}`,
 		`!a`:              `{"key":"a","cmp":"nex"}`,
 	} {
 		got, err := tagfilter.Parse([]string{condition})
@@ -153,4 +160,36 @@ func FuzzParse(f *testing.F) {
 			t.Errorf("%q and %q have the same identity, but differ for %q", first, second, value)
 		}
 	})
+}
+
+func TestOnlyPlainDecimalsAreNumbers(t *testing.T) {
+	t.Parallel()
+	below, _ := tagfilter.Parse([]string{"n<0"})
+	rest, _ := tagfilter.Parse([]string{"n>=0"})
+	const negative, notNegative, noNumber = "negative", "not negative", "no number"
+	for text, want := range map[string]string{
+		"-1": negative, "-0.1": negative, "-0.0": notNegative, "+1": notNegative,
+		"": noNumber, "-": noNumber, "1.": noNumber, ".1": noNumber, "1.x": noNumber, "1 ": noNumber, "1e3": noNumber,
+		strings.Repeat("1", 200): notNegative, "0." + strings.Repeat("1", 19): notNegative,
+		strings.Repeat("1", 201): noNumber, "0." + strings.Repeat("1", 20): noNumber,
+	} {
+		m := tagged(map[string]string{"n": text})
+		if got := below.Match(m); got != (want == negative) {
+			t.Errorf("%q < 0 is %t, but the tag is %s", text, got, want)
+		}
+		if got := rest.Match(m); got != (want == notNegative) {
+			t.Errorf("%q >= 0 is %t, but the tag is %s", text, got, want)
+		}
+	}
+}
+
+func TestOnlyASearchCostsMoreForLongerTags(t *testing.T) {
+	t.Parallel()
+	messages := []*message.Message{tagged(map[string]string{"a": strings.Repeat("x", 3200)})}
+	for condition, want := range map[string]int{"a=x": 1, "a*=x": 101} {
+		f, _ := tagfilter.Parse([]string{condition})
+		if got := f.Cost(messages); got != want {
+			t.Errorf("Cost() of %s = %d, want %d", condition, got, want)
+		}
+	}
 }

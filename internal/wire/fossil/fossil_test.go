@@ -100,3 +100,29 @@ func BenchmarkCraftedPatch(b *testing.B) {
 		})
 	}
 }
+
+// A search of the whole base would find the halves that have changed places.
+func TestUntrustedOrLargeTargetIsSearchedOnlyNearby(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		fields               int
+		isUntrusted, isFound bool
+	}{{150, false, true}, {150, true, false}, {5000, false, false}} {
+		base := document(c.fields)
+		target := slices.Concat(base[len(base)/2:], base[:len(base)/2])
+		patch := checkPatch(t, base, target, c.isUntrusted)
+		if isFound := patch != nil && len(patch) < 100; isFound != c.isFound {
+			t.Errorf("%+v: the patch has %d bytes", c, len(patch))
+		}
+	}
+}
+
+func TestPatchHasNoEmptyCommands(t *testing.T) {
+	t.Parallel()
+	// The payloads differ in their first character, and share only the last byte of their last one.
+	middle := document(2)
+	base, target := slices.Concat([]byte("a"), middle, []byte("é")), slices.Concat([]byte("b"), middle, []byte("©"))
+	if patch := checkPatch(t, base, target, true); patch == nil || bytes.Contains(patch, []byte("0@")) {
+		t.Errorf("Patch() = %q, want one match and no empty one", patch)
+	}
+}

@@ -3,10 +3,10 @@ package http1_test
 import (
 	"bufio"
 	"bytes"
-	"fmt"
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -124,6 +124,10 @@ func TestNonStrictRequests(t *testing.T) {
 		"an empty credential":       push("Authorization:"),
 		"NUL in a value":            push("Accept: a\x00"),
 		"raw bytes in an API key":   push("X-API-Key: \xc3\xa9"),
+		"LF alone":                  "\n",
+		"LF after another byte":     "POST / HTTP/1.1\r\nHost: hh\nContent-Length: 0\r\n\r\n",
+		"no method":                 request("", "/ HTTP/1.1", "Host: h", "Content-Length: 0"),
+		"no version":                request("", "POST /", "Host: h", "Content-Length: 0"),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -179,7 +183,7 @@ func compare(t *testing.T, b []byte) int {
 	}
 	got := []string{"POST", string(r.Path), string(r.Query), string(r.Host), string(r.Authorization), string(r.APIKey), string(r.IdemKey), string(r.ContentType), string(r.Body)}
 	read := []string{want.Method, want.URL.EscapedPath(), want.URL.RawQuery, want.Host, one("Authorization"), one("X-Api-Key"), one("Idempotency-Key"), one("Content-Type"), string(body)}
-	if fmt.Sprint(got) != fmt.Sprint(read) || want.Close || want.TransferEncoding != nil || want.URL.Host != "" || want.URL.Fragment != "" {
+	if !slices.Equal(got, read) || want.Close || want.TransferEncoding != nil || want.URL.Host != "" || want.URL.Fragment != "" {
 		t.Fatalf("%q\nis read as %q\nnet/http  : %q, close %v", b, got, read, want.Close)
 	}
 	if r.Forwarded != proxy.Forwarded(want.Header) {
@@ -262,6 +266,41 @@ func BenchmarkParse(b *testing.B) {
 	for b.Loop() {
 		if n, _ := http1.Parse(&r, raw, limits); n != len(raw) {
 			b.Fatal(n)
+		}
+	}
+}
+
+func TestEachPartOfARequestAllowsOnlyItsOwnCharacters(t *testing.T) {
+	t.Parallel()
+	const digits, hex = "0123456789", "0123456789abcdefABCDEF"
+	const alnum = digits + "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	const text = alnum + "\t !\"#$%&'()*+,-./:;<=>?@[\\]^_`{|}~"
+	const valid = "POST /path%20 HTTP/1.1\r\nHost: host\r\nX-Api-Key: secret\r\nName: value\r\nContent-Length: 001\r\n\r\n"
+	for _, c := range []struct{ part, before, after, allowed string }{
+		{"path", "p", "00", alnum + "-._~!$&'()*+,;=:@/?%"},
+		{"%20", "%", "0", hex},
+		{"%20", "%2", "", hex},
+		{"host", "h", "t", alnum + ".-_:[]"},
+		{"secret", "s", "t", text},
+		{"Name", "N", "e", alnum + "!#$%&'*+-.^_`|~:"}, // A colon ends the name.
+		{"001", "0", "1", digits},
+	} {
+		for b := range 256 {
+			changed := c.before + string([]byte{byte(b)}) + c.after
+			in := strings.Replace(valid, c.part, changed, 1)
+			_, strict := http1.Parse(new(http1.Request), []byte(in), http1.Limits{MaxHeaderBytes: 200, MaxBodyBytes: 1 << 20})
+			if want := strings.IndexByte(c.allowed, byte(b)) >= 0; strict != want {
+				t.Errorf("Parse(%q) is strict: %t, want %t", in, strict, want)
+			}
+		}
+	}
+}
+
+func TestOnlyTheSchemeBearerHasASecret(t *testing.T) {
+	t.Parallel()
+	for header, want := range map[string]string{"Bearer s": "s", "bearer  s ": "s", "Basic s": "", "Bearer": ""} {
+		if got := http1.Bearer(header); got != want {
+			t.Errorf("Bearer(%q) = %q, want %q", header, got, want)
 		}
 	}
 }

@@ -87,6 +87,7 @@ func TestMalformedHeaders(t *testing.T) {
 		"PROXY TCP4 1.2.3.4 5.6.7.8 1 -2\r\n", "PROXY TCP6 fe80::1%eth0 ::1 1 2\r\n", "PROXY UNKNOWN" + strings.Repeat("x", 100),
 		v2(0x22, 0x11, tcp4), v2(0x11, 0x11, tcp4), v2(0x21, 0x41, tcp4), v2(0x21, 0x13, tcp4), v2(0x21, 0x11, tcp4[:11]), v2(0x21, 0x21, tcp4),
 		v2(0x21, 0x11, tcp4+"\x01\x00"), v2(0x21, 0x11, tcp4+"\x01\x00\x03h2"), v2(0x21, 0x11, tcp4+"\x03\x00\x03abc"), withChecksum(1),
+		"PROXY TCP6 host ::1 1 2\r\n",
 	} {
 		if h, err := proxy.Parse([]byte(in)); !errors.Is(err, proxy.ErrMalformed) {
 			t.Errorf("%q: %+v, %v, want ErrMalformed", in, h, err)
@@ -153,6 +154,11 @@ func TestClient(t *testing.T) {
 		{"10.0.0.1", "1.2.3.4", "for=1.2.3.4", "1.2.3.4", true},
 		{"10.0.0.1", "1.2.3.4", "for=6.6.6.6", "error", true},
 		{"10.0.0.1", "", `for="x, for=1.2.3.4`, "error", true},
+		{"10.0.0.1", "", `for=x1.2.3.4x`, "invalid IP", true},
+		{"10.0.0.1", "", `for="1.2.3.4"x`, "invalid IP", true},
+		{"10.0.0.1", "", `for=`, "invalid IP", true},
+		{"10.0.0.1", "", `by=x\, for=1.2.3.4`, "1.2.3.4", true},
+		{"10.0.0.1", "", `for=6.6.6.6;by="\",for=7.7.7.7"`, "6.6.6.6", true},
 	} {
 		h := http.Header{}
 		if c.xff != "" {
@@ -194,4 +200,29 @@ func FuzzClient(f *testing.F) {
 			}
 		}
 	})
+}
+
+// The zero Addr stands for an unknown client, so no function may skip it by trusting it.
+func TestClientIsNeverTakenFromBeforeAnUnreadableHop(t *testing.T) {
+	t.Parallel()
+	trusted := func(netip.Addr) bool { return true }
+	for _, h := range []http.Header{
+		{"X-Forwarded-For": {"6.6.6.6, unknown, 10.0.0.2"}},
+		{"Forwarded": {"for=6.6.6.6", `for=7.7.7.7;by="`, "for=10.0.0.2"}},
+		{"X-Real-Ip": {"6.6.6.6"}},
+	} {
+		client, forwarded, err := proxy.Client(netip.MustParseAddr("10.0.0.1"), h, trusted)
+		if client.IsValid() || !forwarded || err != nil {
+			t.Errorf("Client(%q) = %v, %t, %v, want a forwarded request without an address", h, client, forwarded, err)
+		}
+	}
+}
+
+func TestAnyHeaderOfAProxyMarksARequestAsForwarded(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]bool{"Via": true, "X-Forwarded-Proto": true, "X-Request-Id": false} {
+		if got := proxy.Forwarded(http.Header{"Accept": {"*/*"}, name: {""}}); got != want {
+			t.Errorf("Forwarded() with %s = %t, want %t", name, got, want)
+		}
+	}
 }

@@ -220,3 +220,19 @@ func errorText(err error) string {
 	}
 	return err.Error()
 }
+
+func TestParseNameWaitsOnlyForTheFirstArgument(t *testing.T) {
+	t.Parallel()
+	const start = "*3\r\n$3\r\nsub\r\n"
+	for cut := range len(start) {
+		if name, n, err := resp.ParseName([]byte(start[:cut]), limits()); n != 0 || err != nil {
+			t.Errorf("ParseName(%q) = %q, %d, %v, want more bytes to be needed", start[:cut], name, n, err)
+		}
+	}
+	if name, n, err := resp.ParseName([]byte(start), limits()); string(name) != "sub" || n != len(start) || err != nil {
+		t.Errorf("ParseName(%q) = %q, %d, %v, want sub", start, name, n, err)
+	}
+	if name, _, err := resp.ParseName([]byte("$3\r\nsub\r\n"), limits()); err == nil {
+		t.Errorf("ParseName() without a count = %q, want an error", name)
+	}
+}

@@ -28,9 +28,19 @@ func TestProgressChecksEachArgumentOnce(t *testing.T) {
 	}
 }
 
+func TestProgressWaitsOnlyAfterAValidCount(t *testing.T) {
+	t.Parallel()
+	for in, want := range map[string]bool{"": false, "*": false, "*x\r": false, "*2\r\n$0\r\n\r\n": true} {
+		if got := new(resp.Progress).Incomplete([]byte(in), limits()); got != want {
+			t.Errorf("Incomplete(%q) = %t, want %t", in, got, want)
+		}
+	}
+}
+
 func FuzzProgressAgreesWithParseRequest(f *testing.F) {
 	for _, seed := range []string{
 		"*3\r\n$3\r\nsub\r\n$1\r\nk\r\n$2\r\n30\r\n", "*2\r\n$0\r\n\r\n$101\r\n", "*1\rx$1\ryqzz", "*0\r\n", "*-1\r\n", "*2\r\n$1\r\na\r\n+1\r\n", "*7\r\n", "a b\n",
+		"a1\r\n", "*2\r\n$99\r\n" + strings.Repeat("x", 99) + "\r\n$84\r\n", "*1\r\n$" + strings.Repeat("1", 200),
 	} {
 		f.Add([]byte(seed))
 	}

@@ -34,6 +34,8 @@ func TestParseRequestTakesOneRequest(t *testing.T) {
 		{"CR between words", "a\rb\r\n", []string{"a", "b"}, 5},
 		{"empty words", "a \"\" ''\n", []string{"a", "", ""}, 8},
 		{"double quotes", `a "b c" "\x41\xfF\n\r\t\b\a\"\\\q" "\xg1\x4"` + "\n", []string{"a", "b c", "A\xff\n\r\t\b\a\"\\q", "xg1x4"}, 45},
+		{"only x begins a hexadecimal escape", `"\y41" "\x"` + "\n", []string{"y41", "x"}, 12},
+		{"a line as long as allowed", strings.Repeat(" ", 199) + "\n", nil, 200},
 		{"single quotes", `'b c' 'it\'s' '\n\\x' '"'` + "\n", []string{"b c", "it's", `\n\\x`, `"`}, 26},
 		{"quotes that begin within a word", `a"b c" d'e'` + "\r\n", []string{"ab c", "de"}, 13},
 		{"a backslash without quotes", `a\n` + "\n", []string{`a\n`}, 4},
@@ -74,6 +76,7 @@ func TestParseRequestErrorsMatchRedis(t *testing.T) {
 		{"a count with a plus sign", "*+1\r\n", limits(), "invalid multibulk length"},
 		{"a count with a leading zero", "*01\r\n", limits(), "invalid multibulk length"},
 		{"minus nothing", "*-0\r\n", limits(), "invalid multibulk length"},
+		{"a count with a letter", "*x\r\n", limits(), "invalid multibulk length"},
 		{"a count with a space", "* 1\r\n", limits(), "invalid multibulk length"},
 		{"a count that is too high", "*2147483648\r\n", limits(), "invalid multibulk length"},
 		{"a count that overflows", "*9999999999999999999\r\n", limits(), "invalid multibulk length"},
@@ -110,7 +113,7 @@ func TestParseRequestErrorsMatchRedis(t *testing.T) {
 					t.Fatalf("ParseRequest(%q) = %d, %v, want more bytes to be needed", tt.in[:cut], n, err)
 				}
 			}
-			for _, more := range []string{"", "\r\n", "$1\r\nx\r\n"} {
+			for _, more := range []string{"", "\r\n", strings.Repeat("x", 200), "$1\r\nx\r\n"} {
 				_, n, err := resp.ParseRequest(nil, []byte(tt.in+more), tt.lim, true)
 				wantError(t, tt.in+more, n, err, "Protocol error: "+tt.want)
 			}

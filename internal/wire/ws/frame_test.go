@@ -31,6 +31,7 @@ func TestAppendFrame(t *testing.T) {
 		{"close without a code", ws.AppendClose(nil, ws.CloseNoStatus, "bye"), "\x88\x00"},
 		{"close with a long reason", ws.AppendClose(nil, ws.ClosePolicy, long), "\x88\x7d\x03\xf0" + long[:123]},
 		{"close with a reason that is cut between characters", ws.AppendClose(nil, ws.ClosePolicy, strings.Repeat("é", 62)), "\x88\x7c\x03\xf0" + strings.Repeat("é", 61)},
+		{"close with a long reason that has no character", ws.AppendClose(nil, ws.ClosePolicy, strings.Repeat("\x80", 200)), "\x88\x02\x03\xf0"},
 	}
 	for _, tt := range tests {
 		if string(tt.got) != tt.want {

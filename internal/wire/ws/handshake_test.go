@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"gopush/internal/wire/ws"
 )
@@ -64,6 +65,7 @@ func TestAcceptRefusesBadHandshakes(t *testing.T) {
 	}{
 		{"another method", "GET", "POST", 405},
 		{"HTTP/1.0", "HTTP/1.1", "HTTP/1.0", 505},
+		{"another major version", "HTTP/1.1", "HTTP/2.1", 505},
 		{"no host", "Host: server.example.com\r\n", "", 400},
 		{"a body", "Host:", "Content-Length: 1\r\nHost:", 400},
 		{"a chunked body", "Host:", "Transfer-Encoding: chunked\r\nHost:", 400},
@@ -83,6 +85,12 @@ func TestAcceptRefusesBadHandshakes(t *testing.T) {
 		{"malformed extensions", "Host:", "Sec-WebSocket-Extensions: permessage-deflate; =1\r\nHost:", 400},
 		{"an extension with an open quote", "Host:", "Sec-WebSocket-Extensions: a; b=\"c\r\nHost:", 400},
 		{"an extension with a parameter of nothing", "Host:", "Sec-WebSocket-Extensions: permessage-deflate;\r\nHost:", 400},
+		{"an extension without a name", "Host:", "Sec-WebSocket-Extensions: ; b\r\nHost:", 400},
+		{"an extension with a space", "Host:", "Sec-WebSocket-Extensions: a b\r\nHost:", 400},
+		{"an extension that is not ASCII", "Host:", "Sec-WebSocket-Extensions: é\r\nHost:", 400},
+		{"a long value with an open quote", "Host:", "Sec-WebSocket-Extensions: a; b=\"cde\r\nHost:", 400},
+		{"a value with only a closing quote", "Host:", "Sec-WebSocket-Extensions: a; b=cde\"\r\nHost:", 400},
+		{"a key with text after it", "ZQ==", "ZQ==!", 400},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -193,4 +201,22 @@ func FuzzAccept(f *testing.F) {
 			t.Fatalf("the reply to %q agrees on %q, but Accept returned %v", head, got, deflate)
 		}
 	})
+}
+
+func TestAcceptConfirmsTheChosenSubprotocol(t *testing.T) {
+	t.Parallel()
+	reply, _, err := ws.Accept(request(t, "Host:", "Sec-WebSocket-Protocol: a, chat\r\nHost:"), "chat")
+	if want := acceptResponse + "Sec-WebSocket-Protocol: chat\r\n\r\n"; string(reply) != want || err != nil {
+		t.Errorf("Accept() = %q, %v, want %q", reply, err, want)
+	}
+}
+
+func TestRefusalRoundsItsDelayUpToSeconds(t *testing.T) {
+	t.Parallel()
+	for delay, want := range map[time.Duration]string{0: "", time.Second: "1", 1001 * time.Millisecond: "2"} {
+		response := checkRefusal(t, &ws.HandshakeError{Status: http.StatusServiceUnavailable, RetryAfter: delay})
+		if got := response.Header.Get("Retry-After"); got != want {
+			t.Errorf("a delay of %v gives Retry-After %q, want %q", delay, got, want)
+		}
+	}
 }

@@ -322,6 +322,21 @@ func TestKeepStartReturnsBeginningOfTooBigMessage(t *testing.T) {
 	}
 }
 
+func TestStartIsKeptOnlyOnRequestAndOfTooBigMessages(t *testing.T) {
+	t.Parallel()
+	const inflatesTo80Bytes = "\x2a\xc9\x48\x55\x28\xa1\x22\x06\x00"
+	in := frame(fin|rsv1|text, inflatesTo80Bytes)
+
+	got := parseAllSplits(t, &ws.Parser{MaxMessage: 79}, true, []byte(in))
+	if got.err.Code != ws.CloseTooBig || len(got.err.Start) > 0 {
+		t.Errorf("without KeepStart: close code %d with the start %q, want %d and none", got.err.Code, got.err.Start, ws.CloseTooBig)
+	}
+	got = parseAllSplits(t, &ws.Parser{MaxMessage: 80, KeepStart: true}, true, []byte(in))
+	if len(got.messages) != 1 {
+		t.Errorf("a message that fits: close code %d, want the message", got.err.Code)
+	}
+}
+
 func FuzzNext(f *testing.F) {
 	for _, seed := range []string{
 		frame(fin|text, "h"), frame(text, "a") + frame(fin|ping, "p") + frame(fin|continuation, "b"), frame(fin|closing, "\x03\xe8bye"),
