@@ -27,12 +27,6 @@ func EncodeJSON(v any) []byte {
 	return text
 }
 
-// AppendString appends text as a JSON string. Each byte that is not UTF-8 becomes U+FFFD. It escapes
-// only what JSON requires, so call EscapeLineBreaks on output that must be one line.
-func AppendString[T ~string | ~[]byte](dst []byte, text T) []byte {
-	return appendString(dst, []byte(text), false)
-}
-
 // AppendValue appends text as one JSON value in valid UTF-8, by the rules for a payload: text that
 // fails IsJSON becomes a string.
 func AppendValue(dst, text []byte) []byte { return appendValue(dst, text, false) }
@@ -40,11 +34,12 @@ func AppendValue(dst, text []byte) []byte { return appendValue(dst, text, false)
 // Compact returns a copy of text without the white space between its tokens, or nil if text is not
 // one JSON value. It accepts as many levels as encoding/json does, which is more than MaxDepth.
 func Compact(text []byte) []byte {
-	var line bytes.Buffer
-	if len(text) == 0 || json.Compact(&line, text) != nil {
+	const maxDepthOfDecoder = 10000
+	compact, ok := appendCompact(make([]byte, 0, len(text)), text, maxDepthOfDecoder)
+	if !ok {
 		return nil
 	}
-	return line.Bytes()
+	return compact
 }
 
 // CompactOptional is like Compact for an optional field, in which null means that there is no value.
