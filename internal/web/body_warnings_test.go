@@ -1,0 +1,24 @@
+package web
+
+import (
+	"testing"
+	"unicode/utf8"
+
+	"gopush/internal/message"
+)
+
+// Subscribers get a payload with the field Compact as it is, so a wrong mark would send them
+// invalid JSON.
+func TestOnlyCompactJSONInUTF8IsMarked(t *testing.T) {
+	t.Parallel()
+	for payload, want := range map[string]bool{
+		`{"a":[1,"b c"]}`: true, "{\"a\":\"订单\"}\r\n": true, `42`: true,
+		`{"a": 1}`: false, `{"a":1`: false, `hello`: false, ``: false, "\"\xff\"": false,
+	} {
+		p := message.Push{Payload: []byte(payload), Text: utf8.ValidString(payload)}
+		warning := inspectPayload(&p, nil)
+		if p.Compact != want || (warning != nil) != (payload == `{"a":1`) {
+			t.Errorf("inspectPayload(%q) set Compact to %v, and warned %v", payload, p.Compact, warning)
+		}
+	}
+}
