@@ -11,6 +11,8 @@
 //
 // The four take turns, so that a busy machine slows them alike, and the figures are medians.
 // calls_test.go has the calls.
+//
+// "make bench-sizes" times large messages instead; see sizes_linux_test.go.
 package width
 
 import (
@@ -61,7 +63,7 @@ func TestWidth(t *testing.T) {
 		if !selected.MatchString(r.call) {
 			continue
 		}
-		measured, err := measure(r, small, large)
+		measured, err := measureRow(r, small, large)
 		if err != nil {
 			t.Errorf("%s: %.500v", r.call, err)
 			continue
@@ -74,7 +76,7 @@ func TestWidth(t *testing.T) {
 	printWorst("The ten worst ratios of large to small", results, result.growth)
 }
 
-func measure(r row, small, large *site) (result, error) {
+func measureRow(r row, small, large *site) (result, error) {
 	var times [4][]time.Duration
 	for start := time.Now(); len(times[0]) < minRounds || time.Since(start) < *rowTime; {
 		for i, s := range []*site{small, large} {
