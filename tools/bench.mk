@@ -7,7 +7,7 @@ RUNS  ?= 0
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-app bench-tls bench-pages bench-room bench-room-release bench-sdks bench-render peers-deps
+.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-sizes bench-app bench-tls bench-pages bench-room bench-room-release bench-sdks bench-render peers-deps
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
@@ -40,6 +40,9 @@ bench-release: build bin/gopush-bench bin/gopush-release bin/peers ## Compare th
 
 bench-width: deps-ci ## Time every command, route and Redis command and the SDKs' main calls beside a floor, and list the worst ratios (about 2 minutes); ONLY=REGEXP selects calls
 	TESTENV=release $(GO) test -count=1 -v ./bench/width -run TestWidth -only '$(value ONLY)'
+
+bench-sizes: deps-ci ## Send messages of 2, 16 and 500 kB through each protocol beside Redis, RUNS times each, and list the worst ratios (about 10 minutes); ONLY=REGEXP selects rows
+	TESTENV=release $(GO) -C bench/width test -count=1 -timeout 0 -run TestSizes -rounds $(RUNS) -only '$(value ONLY)'
 
 bench-app: build bin/gopush-release bin/appload ## Measure the load of an app with inboxes, beside the last release and a table in PostgreSQL; ARGS selects stores, loads and sizes (see bin/appload -h)
 	bin/appload -gopush bin/gopush-release,bin/gopush $(ARGS)
