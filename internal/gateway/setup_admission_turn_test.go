@@ -67,7 +67,7 @@ func TestBurstOfPagesIsServedOverSeveralTurns(t *testing.T) {
 		}
 	})
 	for turns, busy := 1, true; busy; turns++ {
-		if want := turns * maxAdmissionsPerTurn; served > want {
+		if want := turns * maxAdmissionsPerTurn / admissionsPerPage; served > want {
 			t.Fatalf("%d pages were served in %d turns, want at most %d", served, turns, want)
 		}
 		busy = l.turn()
