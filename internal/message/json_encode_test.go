@@ -3,6 +3,7 @@ package message_test
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -55,19 +56,20 @@ func TestEncodeJSONPanicsInsteadOfReturningNothing(t *testing.T) {
 func FuzzCompactAgreesWithTheStandardLibrary(f *testing.F) {
 	for _, text := range []string{
 		"", " ", "null", " null ", "nul", "{", "1 2", `"null"`, "[ 1.0e+3 , \"\\u003c<\u2028\xff\" ]\r\n",
-		`{ "名": [ ], "名": { } }`,
+		`{ "名": [ ], "名": { } }`, `"\u12`,
 	} {
 		f.Add([]byte(text))
 	}
 	for _, depth := range []int{message.MaxDepth + 1, 10000, 10001} {
 		f.Add([]byte(strings.Repeat("[", depth) + strings.Repeat("]", depth)))
+		f.Add([]byte(strings.Repeat(`{"":`, depth) + "0" + strings.Repeat("}", depth)))
 	}
 
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var want bytes.Buffer
 		isValid := json.Compact(&want, text) == nil
 
-		got := message.Compact(text)
+		got := message.Compact(slices.Clip(text)) // Reading beyond the end then panics.
 		if !bytes.Equal(got, want.Bytes()) || (got != nil) != isValid {
 			t.Errorf("Compact(%.80q) = %.80q, want %.80q", text, got, want.Bytes())
 		}

@@ -77,6 +77,7 @@ func TestParseRequestErrorsMatchRedis(t *testing.T) {
 		{"a count with a leading zero", "*01\r\n", limits(), "invalid multibulk length"},
 		{"minus nothing", "*-0\r\n", limits(), "invalid multibulk length"},
 		{"a count with a letter", "*x\r\n", limits(), "invalid multibulk length"},
+		{"a letter after the count", "*1x\r\n", limits(), "invalid multibulk length"},
 		{"a count with a space", "* 1\r\n", limits(), "invalid multibulk length"},
 		{"a count that is too high", "*2147483648\r\n", limits(), "invalid multibulk length"},
 		{"a count that overflows", "*9999999999999999999\r\n", limits(), "invalid multibulk length"},
