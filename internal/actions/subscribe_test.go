@@ -169,7 +169,8 @@ func TestPositionOfASubscriberSkipsNoMessage(t *testing.T) {
 	} {
 		c := w.connect(userToken("ann"))
 		c.subscribe(tt.Subscription)
-		w.expect(fmt.Sprint(tt.Recovery), fmt.Sprint(len(c.last.Join.Missed), c.last.Position == afterLoss), fmt.Sprint(tt.missed, tt.isRaised))
+		w.expect(fmt.Sprint(tt.Recovery, ": the missed messages"), len(c.last.Join.Missed), fmt.Sprint(tt.missed))
+		w.expect(fmt.Sprint(tt.Recovery, ": the position is raised"), c.last.Position == afterLoss, fmt.Sprint(tt.isRaised))
 	}
 	for _, r := range []gateway.JoinResult{{From: 7, More: true}, {From: 7, Missed: make([]message.Message, 1)}} {
 		w.expect("a new device with missed messages", w.startPositionOf(&gateway.Join{JoinResult: r}, false), "7")

@@ -1,7 +1,6 @@
 package config_test
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,15 +12,22 @@ import (
 
 func TestRedisURLSetsLoginAndTLS(t *testing.T) {
 	t.Parallel()
-	for url, want := range map[string]string{
-		"redis://cache":                       "[cache:6379]   false",
-		"redis://:pa,ss@cache:6380/0":         "[cache:6380]  pa,ss false",
-		"rediss://default:p%40%2Fs@[::1]:1/":  "[[::1]:1] default p@/s true",
-		"valkeys://app:secret@cache.internal": "[cache.internal:6379] app secret true",
+	type login struct {
+		address, user, password string
+		hasTLS                  bool
+	}
+	for url, want := range map[string]login{
+		"redis://cache":                       {"cache:6379", "", "", false},
+		"redis://:pa,ss@cache:6380/0":         {"cache:6380", "", "pa,ss", false},
+		"rediss://default:p%40%2Fs@[::1]:1/":  {"[::1]:1", "default", "p@/s", true},
+		"valkeys://app:secret@cache.internal": {"cache.internal:6379", "app", "secret", true},
 	} {
 		c, err := config.Load([]string{"--store", "redis"}, []string{"GOPUSH_REDIS_ADDRESS=" + url})
-		if got := fmt.Sprintf("%v %s %s %v", c.RedisAddress, c.RedisUsername, string(c.RedisPassword), c.RedisTLS); got != want || err != nil {
-			t.Errorf("%s gives %q, %v, want %q", url, got, err, want)
+		if err != nil || len(c.RedisAddress) != 1 {
+			t.Fatalf("%s gives the addresses %v, %v, want one", url, c.RedisAddress, err)
+		}
+		if got := (login{string(c.RedisAddress[0]), c.RedisUsername, string(c.RedisPassword), c.RedisTLS}); got != want {
+			t.Errorf("%s gives %+v, want %+v", url, got, want)
 		}
 	}
 }

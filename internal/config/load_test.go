@@ -63,11 +63,10 @@ ops = []`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprint(c.Public, c.Admin, c.Ops, c.AllowedHosts)
-	want := "[127.0.0.1:5 127.0.0.1:6] [127.0.0.1:3 127.0.0.1:4] [] [a.example b.example]"
-	if got != want {
-		t.Errorf("public, admin, ops, allowed_hosts = %s, want %s", got, want)
-	}
+	expectSetting(t, "public", c.Public, "[127.0.0.1:5 127.0.0.1:6]")
+	expectSetting(t, "admin", c.Admin, "[127.0.0.1:3 127.0.0.1:4]")
+	expectSetting(t, "ops", c.Ops, "[]")
+	expectSetting(t, "allowed_hosts", c.AllowedHosts, "[a.example b.example]")
 }
 
 func TestPortZeroMayBeListenedOnTwice(t *testing.T) {
@@ -249,3 +248,11 @@ func TestAPIKeySecretsAreNeverPrinted(t *testing.T) {
 
 // sections lists the sections of the file, as mistakes name them.
 const sections = "[cluster], [hooks], [jwt], [postgres], [redis], [subscription_jwt], [webhook], [webpush], [[phone_app]], [[pusher]] and [[namespace]]"
+
+// expectSetting compares the text of a setting with the wanted one.
+func expectSetting(t *testing.T, name string, value any, want string) {
+	t.Helper()
+	if got := fmt.Sprint(value); got != want {
+		t.Errorf("%s = %s, want %s", name, got, want)
+	}
+}

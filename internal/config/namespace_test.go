@@ -1,8 +1,8 @@
 package config_test
 
 import (
-	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -62,7 +62,7 @@ func TestAllSourcesGiveTheSameNamespaces(t *testing.T) {
 			t.Errorf("%s: %v (-want +got):\n%s", name, err, diff)
 		}
 	}
-	if reloadable, fixed := config.Changes(config.Default(), want); fmt.Sprint(reloadable, fixed) != "[namespace] []" {
+	if reloadable, fixed := config.Changes(config.Default(), want); !slices.Equal(reloadable, []string{"namespace"}) || len(fixed) > 0 {
 		t.Errorf("Changes = %v, %v, want namespace as reloadable", reloadable, fixed)
 	}
 }

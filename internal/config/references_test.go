@@ -22,10 +22,13 @@ func TestSettingsReferToVariables(t *testing.T) {
 		c, err := loadOnPlatform("GOPUSH_PUBLIC=[::1]:"+to("PORT")+", 127.0.0.1:"+to("PORT"),
 			"GOPUSH_STORE=redis", "GOPUSH_REDIS_ADDRESS="+to("REDIS_URL"),
 			"GOPUSH_POSTGRES_OUTBOX=true", "GOPUSH_POSTGRES_URL='"+to("DATABASE_URL")+"'\r")
-		got := fmt.Sprintf("%v %v %s %s", c.Public, c.RedisAddress, string(c.RedisPassword), string(c.PostgresURL))
-		if want := "[[::1]:8080 127.0.0.1:8080] [cache:1] a,$PORT " + databaseURL; got != want {
-			t.Errorf("with the form %s, the settings are %s, %v, want %s", form, got, err, want)
+		if err != nil {
+			t.Fatalf("with the form %s: %v", form, err)
 		}
+		expectSetting(t, form+": public", c.Public, "[[::1]:8080 127.0.0.1:8080]")
+		expectSetting(t, form+": redis.address", c.RedisAddress, "[cache:1]")
+		expectSetting(t, form+": redis.password", string(c.RedisPassword), "a,$PORT")
+		expectSetting(t, form+": postgres.url", string(c.PostgresURL), databaseURL)
 	}
 }
 

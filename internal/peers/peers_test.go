@@ -46,16 +46,24 @@ func double(_ context.Context, n int) ([]int, error) { return []int{2 * n}, nil 
 
 func TestQuestionAsksTheNamedNodes(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ node, texts, want string }{
-		{"", "7 8", "[6 7 8] [] ask double 3"},
-		{"n1", "7 8", "[6] [] "},
-		{"n2", "7 8", "[7 8] [] ask double 3"},
-		{"", "7 malformed", "[6] [n2] ask double 3"},
+	for _, c := range []struct {
+		node, texts string
+		want        []int
+		wantMissing []string
+		wantSent    string
+	}{
+		{"", "7 8", []int{6, 7, 8}, nil, "ask double 3"},
+		{"n1", "7 8", []int{6}, nil, ""},
+		{"n2", "7 8", []int{7, 8}, nil, "ask double 3"},
+		{"", "7 malformed", []int{6}, []string{"n2"}, "ask double 3"},
 	} {
 		nodes := newPair(strings.Fields(c.texts)...)
 		all, missing, err := peers.NewQuestion(nodes, "double", double).Ask(t.Context(), c.node, 3)
-		if got := fmt.Sprintf("%v %v %s", all, missing, nodes.sent); got != c.want || err != nil {
-			t.Errorf("Ask(%q) with the answer %q = %q, %v; want %q", c.node, c.texts, got, err, c.want)
+		if err != nil || !slices.Equal(all, c.want) || !slices.Equal(missing, c.wantMissing) {
+			t.Errorf("Ask(%q) with the answer %q = %v, %v, %v; want %v, %v", c.node, c.texts, all, missing, err, c.want, c.wantMissing)
+		}
+		if nodes.sent != c.wantSent {
+			t.Errorf("Ask(%q) sends %q, want %q", c.node, nodes.sent, c.wantSent)
 		}
 	}
 }
@@ -76,8 +84,8 @@ func TestCommandOfSingleNodeNamesOtherUsersOfTheStore(t *testing.T) {
 	t.Parallel()
 	nodes := peers.Single{Name: "n1", Unreachable: func(context.Context) []string { return []string{"other"} }}
 	all, missing, err := peers.NewCommand(nodes, "double", double).Apply(t.Context(), 3)
-	if got, want := fmt.Sprint(all, missing, err), "[6] [other] <nil>"; got != want {
-		t.Errorf("Apply(3) = %s, want %s", got, want)
+	if err != nil || !slices.Equal(all, []int{6}) || !slices.Equal(missing, []string{"other"}) {
+		t.Errorf("Apply(3) = %v, %v, %v; want [6], [other]", all, missing, err)
 	}
 }
 

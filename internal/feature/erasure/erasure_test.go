@@ -34,13 +34,17 @@ func TestIndexKeepsItsEntriesUntilAllNodesAgree(t *testing.T) {
 			f.index.keys = []string{inbox, "second"}
 			f.add("second", "old")
 			f.add("unindexed", "old", "token")
-			f.expect(name, f.erase()+" "+f.pass(), "pending pending")
-			f.expect("the index and the last key", fmt.Sprint(len(f.index.keys), f.dataOf("second")), "2 []")
+			f.expect(name+": the request", f.erase(), "pending")
+			f.expect(name+": the leader", f.pass(), "pending")
+			f.expect("the entries of the index", len(f.index.keys), "2")
+			f.expect("the last key", f.dataOf("second"), "[]")
 
 			f.add(inbox, "token")
 			*f.index = index{keys: append(f.index.keys, "unindexed")}
 			f.expect("afterwards", f.pass(), "done")
-			f.expect("the index and the keys", fmt.Sprint(f.index.keys, f.dataOf("unindexed"), f.dataOf(inbox)), "[] [] [token]")
+			f.expect("the index", f.index.keys, "[]")
+			f.expect("the key that was not indexed", f.dataOf("unindexed"), "[]")
+			f.expect("the inbox", f.dataOf(inbox), "[token]")
 			f.expect("the audit log", f.audited, "[<nil>]")
 		})
 	}
@@ -71,7 +75,8 @@ func TestLeaderKeepsWhatMayBelongToANewAccount(t *testing.T) {
 			f.add(inbox, strings.Fields(tt.before)...)
 			f.eraseFirstKey()
 			tt.meanwhile(f)
-			f.expect(tt.name, fmt.Sprint(f.pass(), f.dataOf(inbox)), "done"+tt.want)
+			f.expect(tt.name+": the leader", f.pass(), "done")
+			f.expect(tt.name+": the inbox", f.dataOf(inbox), tt.want)
 		})
 	}
 }
@@ -92,7 +97,8 @@ func TestLeaderDeletesAStreamAsAWholeOrNotAtAll(t *testing.T) {
 			f.add(inbox, before)
 			f.eraseFirstKey()
 			f.add(inbox, "new")
-			f.expect(before, fmt.Sprint(f.pass(), f.dataOf(inbox)), "done"+want)
+			f.expect(before+": the leader", f.pass(), "done")
+			f.expect(before+": the stream", f.dataOf(inbox), want)
 
 			f.add("created meanwhile", "new")
 			must(0, f.deleteMessages(f.ctx, &job{Cutoff: cutoff{ID: 1}}, "created meanwhile"))
@@ -109,12 +115,16 @@ func TestLongWalkContinuesSoonAndRemembersAnIncompleteIndex(t *testing.T) {
 		f.erase()
 
 		f.index.keys, f.index.isIncomplete = []string{"a", "b", "c", "d"}, false
-		f.expect("the second page", fmt.Sprint(f.pass(), isSoon()), "pendingtrue")
+		f.expect("the second page", f.pass(), "pending")
+		f.expect("the next pass is soon", isSoon(), "true")
 		f.index.pageTime, f.index.isIncomplete = 0, false
-		f.expect("the rest", fmt.Sprint(f.pass(), f.dataOf("a")), "done[]")
+		f.expect("the rest", f.pass(), "done")
+		f.expect("the key that was indexed late", f.dataOf("a"), "[]")
 
 		f.index.isIncomplete = true
-		f.expect("waiting for the index", fmt.Sprint(f.erase(), f.pass(), isSoon()), "pendingpendingfalse")
+		f.expect("a request with an incomplete index", f.erase(), "pending")
+		f.expect("the leader with an incomplete index", f.pass(), "pending")
+		f.expect("the next pass is soon", isSoon(), "false")
 	})
 }
 
@@ -122,11 +132,15 @@ func TestLeaderFinishesAFailedRequest(t *testing.T) {
 	withFixture(t, func(f *fixture) {
 		f.add(inbox, "old")
 		f.store.failSets("users:") // The ban fails.
-		f.expect("without a ban", fmt.Sprint(f.erase(), f.pass(), f.dataOf(inbox)), "failedpending[old]")
+		f.expect("the request without a ban", f.erase(), "failed")
+		f.expect("the leader without a ban", f.pass(), "pending")
+		f.expect("the inbox without a ban", f.dataOf(inbox), "[old]")
 
 		f.index.forgetErr = io.EOF
 		f.store.failSets("schedule")
-		f.expect("while pushes are scheduled", fmt.Sprint(f.pass(), f.dataOf(inbox), f.cfg.Users.Revoked("ann", 0)), "pending[] true")
+		f.expect("while pushes are scheduled", f.pass(), "pending")
+		f.expect("the inbox", f.dataOf(inbox), "[]")
+		f.expect("the user is banned", f.cfg.Users.Revoked("ann", 0), "true")
 		f.index.forgetErr = nil
 		f.pass()
 
@@ -139,7 +153,9 @@ func TestLeaderFinishesAFailedRequest(t *testing.T) {
 			return nil
 		}
 		f.unreachable = []string{"n2"}
-		f.expect("at last", fmt.Sprint(f.pass(), f.dataOf(inbox), f.audited), "done[] [[n2]]")
+		f.expect("the last pass", f.pass(), "done")
+		f.expect("the inbox at last", f.dataOf(inbox), "[]")
+		f.expect("the audit log", f.audited, "[[n2]]")
 	})
 }
 
@@ -155,7 +171,8 @@ func TestCutoffOfAFailedRequestBecomesFinal(t *testing.T) {
 			fix(f)
 			f.add(inbox, "new")
 			f.index.pageErr = nil
-			f.expect(name, fmt.Sprint(f.pass(), f.dataOf(inbox)), "done[new]")
+			f.expect(name+": the leader", f.pass(), "done")
+			f.expect(name+": the inbox", f.dataOf(inbox), "[new]")
 		})
 	}
 }
@@ -197,7 +214,8 @@ func TestLeaderYieldsToARequestThatWasOnlySlow(t *testing.T) {
 					f.expect("the job stays as the request has left it", got, want)
 				}
 				f.store.beforeList, f.index.keys = nil, []string{inbox}
-				f.expect(want, fmt.Sprint(f.pass(), f.dataOf(inbox)), "done[new]")
+				f.expect(want+": the next pass", f.pass(), "done")
+				f.expect(want+": the inbox", f.dataOf(inbox), "[new]")
 			})
 		}
 	}
@@ -207,7 +225,8 @@ func TestFinishedBanIsNotRepeatedByTheLeader(t *testing.T) {
 	withFixture(t, func(f *fixture) {
 		j, _, err := f.create(f.ctx, "ann")
 		must(0, f.handOver(f.ctx, must(j, err))) // Its revocation has ended since.
-		f.expect("the user is banned again", fmt.Sprint(f.pass(), f.cfg.Users.Revoked("ann", 0)), "donefalse")
+		f.expect("the leader", f.pass(), "done")
+		f.expect("the user is banned again", f.cfg.Users.Revoked("ann", 0), "false")
 	})
 }
 
@@ -224,7 +243,9 @@ func TestEachJobHasOneTimer(t *testing.T) {
 		}
 
 		must(0, f.store.PutItems(f.ctx, []store.Item{first.timer(), (&job{user: "gone"}).timer()}))
-		f.expect("outdated timers", fmt.Sprint(f.pass(), len(f.audited), len(f.timers())), "done1 0")
+		f.expect("a pass with outdated timers", f.pass(), "done")
+		f.expect("the entries of the audit log", len(f.audited), "1")
+		f.expect("the remaining timers", len(f.timers()), "0")
 
 		must(0, f.store.PutItems(f.ctx, []store.Item{first.timer(), {Set: jobSet, Name: "ann", Value: []byte("damaged")}}))
 		f.expect("a damaged job", f.pass(), "pending")
@@ -236,7 +257,8 @@ func TestRequestLeavesALongSearchToTheLeader(t *testing.T) {
 		for i := range 3000 {
 			must(0, f.store.PutItems(f.ctx, []store.Item{{Set: wake.DeadlineSet, Name: fmt.Sprintf("%0200d", i)}}))
 		}
-		f.expect("the erasure", f.erase()+" "+f.pass(), "pending done")
+		f.expect("the request", f.erase(), "pending")
+		f.expect("the leader", f.pass(), "done")
 	})
 }
 
@@ -279,7 +301,9 @@ func TestLeaderReportsAFailingOrOverdueErasure(t *testing.T) {
 func TestWaitingPushesIncludeTheKeysThatNameOnlyTheUser(t *testing.T) {
 	withFixture(t, func(f *fixture) {
 		pushes := f.WaitingPushes("ann", time.Time{})
-		f.expect("reserved", []bool{pushes.IsReserved(inbox), pushes.IsReserved("dm#ann"), pushes.IsReserved("dm#ann,bob")}, "[true true false]")
+		f.expect("the inbox is reserved", pushes.IsReserved(inbox), "true")
+		f.expect("a key of only the user is reserved", pushes.IsReserved("dm#ann"), "true")
+		f.expect("a key of two users is reserved", pushes.IsReserved("dm#ann,bob"), "false")
 		f.expect("the endings for an app's user", f.WaitingPushes("app:7", time.Time{}).Endings, "[#app:7 app:to-7]")
 	})
 }
@@ -301,6 +325,8 @@ func TestNothingIsDecidedWithoutTheStore(t *testing.T) {
 		broken := unreadable{f.hub, f.store}
 		f.cfg.Keys, f.cfg.Items = broken, broken
 		_, err := f.IsPending(f.ctx, "ann")
-		f.expect("the errors", []error{err, f.conclude(f.ctx, &job{user: "ann"}), f.deleteMessages(f.ctx, &job{}, inbox)}, "[EOF EOF EOF]")
+		f.expect("the question", err, "EOF")
+		f.expect("the conclusion", f.conclude(f.ctx, &job{user: "ann"}), "EOF")
+		f.expect("the deletion", f.deleteMessages(f.ctx, &job{}, inbox), "EOF")
 	})
 }

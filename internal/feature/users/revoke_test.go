@@ -117,7 +117,8 @@ func TestRevokeReportsEveryFailureImmediately(t *testing.T) {
 			s, began := f.node(t), time.Now()
 			damage(s)
 			_, err := s.RevokeForErasure(t.Context(), "ann")
-			expect(t, name, fmt.Sprint(err, time.Since(began)), "EOF 0s")
+			expect(t, name, err, "EOF")
+			expect(t, name+": the wait", time.Since(began), "0s")
 		}
 		expect(t, "the other nodes are reminded", must(f.GetItems(t.Context(), revokedSet, []string{reminderName}))[0] != nil, "true")
 	})
