@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
 	"gopush/internal/testkit/testenv"
 )
 
@@ -24,7 +25,7 @@ var soakPause = flag.Duration("soak-rest", 0, "longest pause of a participant of
 
 // Well-behaved and misbehaving clients connect and disconnect under load. No client may miss a
 // message, or receive one twice or out of order. After all have left, the node's resource use must
-// return to its level after the warm-up round.
+// return to its level after the warm-up round, and no goroutine may have leaked.
 func TestSoak(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -47,6 +48,9 @@ func TestSoak(t *testing.T) {
 				t.Error("want some of both")
 			}
 			expectFootprint(n, before)
+			if err := server.CheckLeaks(testkit.DoHTTP(t, "GET", n.OpsURL(server.LeakProfile), "").Body); err != nil {
+				t.Error(err)
+			}
 		})
 	}
 }

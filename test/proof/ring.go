@@ -3,8 +3,6 @@ package proof
 import (
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -89,23 +87,13 @@ func (r *run) recordRingChanges(ctx context.Context, faultNumber int, before rin
 
 // readRing reads the metrics of a node. The counter of changes misses no change, however brief.
 func (r *run) readRing(ctx context.Context, n *Node) (state ringState, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Ops+"/metrics", nil)
-	if err != nil {
-		return state, err
-	}
-	r.authorize(req)
-	resp, err := r.http.Do(req)
-	if err != nil {
-		return state, err
-	}
-	defer resp.Body.Close()
-	metrics, err := io.ReadAll(resp.Body)
+	metrics, err := r.getOps(ctx, n, "/metrics")
 	if err != nil {
 		return state, err
 	}
 	state.pid = n.PID()
 	for name, value := range map[string]*int{"gopush_cluster_nodes": &state.nodes, "gopush_cluster_ring_changes_total": &state.changes} {
-		_, rest, _ := strings.Cut(string(metrics), "\n"+name+" ")
+		_, rest, _ := strings.Cut(metrics, "\n"+name+" ")
 		line, _, _ := strings.Cut(rest, "\n")
 		if *value, err = strconv.Atoi(line); err != nil {
 			return state, fmt.Errorf("read %s of %s, whose status is %s: %w", name, n.Name, resp.Status, err)

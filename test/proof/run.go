@@ -108,6 +108,9 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 	}
 	cancel()
 	wait()
+	if err := r.checkLeaks(context.WithoutCancel(ctx)); err != nil {
+		return nil, err
+	}
 	return r.verify(histories, loadEnded), nil
 }
 
