@@ -66,13 +66,13 @@ func (in Inbox) Messages(ctx context.Context, q InboxQuery) iter.Seq2[InboxMessa
 	query := optional("user", in.user, "view", string(q.View), "before", q.Before)
 	query["id"] = q.IDs
 	op := newOperation("list the inbox", "GET /v1/keys/{key}/inbox", in.key)
-	return list[InboxMessage](ctx, in.p, op.withQuery(query), "messages", "before")
+	return in.p.list[InboxMessage](ctx, op.withQuery(query), "messages", "before")
 }
 
 // State returns the counts of the inbox.
 func (in Inbox) State(ctx context.Context) (InboxState, error) {
 	op := newOperation("get the counts of the inbox", "GET /v1/keys/{key}/inbox", in.key)
-	return do[InboxState](ctx, in.p, op.withQuery(optional("user", in.user, "limit", "0")))
+	return in.p.do[InboxState](ctx, op.withQuery(optional("user", in.user, "limit", "0")))
 }
 
 // Mark marks the messages with the given IDs. It ignores those that are not stored. To mark all
@@ -110,5 +110,5 @@ func (in Inbox) Unmute(ctx context.Context) (InboxState, error) {
 
 func (in Inbox) change(ctx context.Context, change object) (InboxState, error) {
 	op := newOperation("change the inbox", "POST /v1/keys/{key}/inbox", in.key)
-	return do[InboxState](ctx, in.p, op.withQuery(optional("user", in.user)).withBody(change))
+	return in.p.do[InboxState](ctx, op.withQuery(optional("user", in.user)).withBody(change))
 }

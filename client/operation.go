@@ -79,7 +79,7 @@ func WithReason(ctx context.Context, reason string) context.Context {
 }
 
 // do sends the request of op, repeats it after temporary errors, and returns the decoded response.
-func do[T any](ctx context.Context, p *Publisher, op operation) (T, error) {
+func (p *Publisher) do[T any](ctx context.Context, op operation) (T, error) {
 	var result, none T
 	body, err := op.encode()
 	if err != nil {
@@ -109,12 +109,12 @@ func do[T any](ctx context.Context, p *Publisher, op operation) (T, error) {
 
 // list returns an iterator over the array that each page of op has in the given member. The cursor
 // is the parameter that takes the value of "next". An error is the last element.
-func list[T any](ctx context.Context, p *Publisher, op operation, member, cursor string) iter.Seq2[T, error] {
+func (p *Publisher) list[T any](ctx context.Context, op operation, member, cursor string) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		query := url.Values{}
 		maps.Copy(query, op.query)
 		for {
-			items, next, err := readPage[T](ctx, p, op.withQuery(query), member)
+			items, next, err := p.readPage[T](ctx, op.withQuery(query), member)
 			for _, item := range items {
 				if !yield(item, nil) {
 					return
@@ -132,8 +132,8 @@ func list[T any](ctx context.Context, p *Publisher, op operation, member, cursor
 	}
 }
 
-func readPage[T any](ctx context.Context, p *Publisher, op operation, member string) (items []T, next string, err error) {
-	page, err := do[map[string]json.RawMessage](ctx, p, op)
+func (p *Publisher) readPage[T any](ctx context.Context, op operation, member string) (items []T, next string, err error) {
+	page, err := p.do[map[string]json.RawMessage](ctx, op)
 	if err != nil {
 		return nil, "", err
 	}

@@ -48,12 +48,12 @@ type PhoneRegistration struct {
 
 // AddPhone registers or renews a phone for user. Any other user loses that phone.
 func (p *Publisher) AddPhone(ctx context.Context, user string, phone PhoneAddress) (PhoneRegistration, error) {
-	return do[PhoneRegistration](ctx, p, newOperation("add a phone of user", "POST /v1/users/{user}/phones", user).withBody(phone))
+	return p.do[PhoneRegistration](ctx, newOperation("add a phone of user", "POST /v1/users/{user}/phones", user).withBody(phone))
 }
 
 // Phones lists the phones of user.
 func (p *Publisher) Phones(ctx context.Context, user string) iter.Seq2[Phone, error] {
-	return list[Phone](ctx, p, newOperation("list the phones of user", "GET /v1/users/{user}/phones", user), "phones", "after")
+	return p.list[Phone](ctx, newOperation("list the phones of user", "GET /v1/users/{user}/phones", user), "phones", "after")
 }
 
 // RemovePhone removes the phone of user with the given ID, and reports whether it has existed.
@@ -63,7 +63,7 @@ func (p *Publisher) RemovePhone(ctx context.Context, user, id string) (bool, err
 
 // RemoveAllPhones removes all phones of user, and returns their number.
 func (p *Publisher) RemoveAllPhones(ctx context.Context, user string) (int, error) {
-	done, err := do[struct{ Removed int }](ctx, p, newOperation("remove the phones of user", "DELETE /v1/users/{user}/phones", user))
+	done, err := p.do[struct{ Removed int }](ctx, newOperation("remove the phones of user", "DELETE /v1/users/{user}/phones", user))
 	return done.Removed, err
 }
 
@@ -72,7 +72,7 @@ func (p *Publisher) removeByID(ctx context.Context, op operation, id string) (bo
 	if id == "" {
 		return false, op.wrap(errors.New("the ID is empty"))
 	}
-	done, err := do[struct{ Removed int }](ctx, p, op.withQuery(url.Values{"id": {id}}))
+	done, err := p.do[struct{ Removed int }](ctx, op.withQuery(url.Values{"id": {id}}))
 	return done.Removed > 0, err
 }
 
@@ -99,7 +99,7 @@ type PhoneImport struct {
 func (p *Publisher) ImportPhones(ctx context.Context, phones []UserPhone) (total PhoneImport, _ error) {
 	op, start := newOperation("import phones", "POST /v1/phones/import", ""), 0
 	for group := range slices.Chunk(phones, 1000) {
-		done, err := do[PhoneImport](ctx, p, op.withBody(object{"phones": group}))
+		done, err := p.do[PhoneImport](ctx, op.withBody(object{"phones": group}))
 		if err != nil {
 			return total, err
 		}
@@ -129,6 +129,6 @@ type PhoneTest struct {
 func (p *Publisher) TestPhones(ctx context.Context, user string) ([]PhoneTest, error) {
 	op := newOperation("test the phones of user", "POST /v1/users/{user}/phones/test", user)
 	op.atMostOnce, op.waits = true, true
-	done, err := do[struct{ Results []PhoneTest }](ctx, p, op)
+	done, err := p.do[struct{ Results []PhoneTest }](ctx, op)
 	return done.Results, err
 }

@@ -57,7 +57,7 @@ func ReadMarker(ctx context.Context, cfg Config) (Position, error) {
 // those of that user.
 func (p *Publisher) ListReceipts(ctx context.Context, key, user string) iter.Seq2[DeviceReceipt, error] {
 	op := newOperation("list the receipts of", "GET /v1/keys/{key}/receipts", key)
-	return list[DeviceReceipt](ctx, p, op.withQuery(optional("user", user, "limit", "1000")), "receipts", "after")
+	return p.list[DeviceReceipt](ctx, op.withQuery(optional("user", user, "limit", "1000")), "receipts", "after")
 }
 
 // Receipts is like ListReceipts, but returns all receipts at once.
@@ -76,7 +76,7 @@ func (p *Publisher) Receipts(ctx context.Context, key, user string) (all []Devic
 // key, whom later messages can wake.
 func (p *Publisher) MarkRead(ctx context.Context, key, user, id string) (Position, error) {
 	op := newOperation("mark messages as read in", "POST /v1/keys/{key}/receipts", key)
-	return do[Position](ctx, p, op.withQuery(optional("user", user, "id", id)))
+	return p.do[Position](ctx, op.withQuery(optional("user", user, "id", id)))
 }
 
 // Unread returns the read marker and the unread count of user in each of the keys, in their order.
@@ -89,7 +89,7 @@ func (p *Publisher) Unread(ctx context.Context, user string, keys ...string) (al
 		}
 	}
 	for group := range slices.Chunk(keys, maxNames) {
-		page, err := do[struct{ Counts []Position }](ctx, p, op.withBody(object{"keys": group}))
+		page, err := p.do[struct{ Counts []Position }](ctx, op.withBody(object{"keys": group}))
 		if err != nil {
 			return nil, err
 		}
@@ -111,7 +111,7 @@ type Removal struct {
 // key, so that the user is no longer woken for its messages. See also RemoveFromKey.
 func (p *Publisher) RemoveReceipts(ctx context.Context, key, user string) (Removal, error) {
 	op := newOperation("forget receipts of", "DELETE /v1/keys/{key}/receipts", key)
-	return do[Removal](ctx, p, op.withQuery(url.Values{"user": {user}}))
+	return p.do[Removal](ctx, op.withQuery(url.Values{"user": {user}}))
 }
 
 // ForgetReceipts is like RemoveReceipts, but returns only the number of removed positions. If a
@@ -137,7 +137,7 @@ func (p *Publisher) RemoveFromKey(ctx context.Context, key, user string) (Remova
 	if err := cmp.Or(message.CheckKey(key, message.MaxKeyBytes), message.CheckUser(user)); err != nil {
 		return Removal{}, op.wrap(err)
 	}
-	if _, err := do[commandResult](ctx, p, op.withBody(object{"user": user, "channel": key})); err != nil {
+	if _, err := p.do[commandResult](ctx, op.withBody(object{"user": user, "channel": key})); err != nil {
 		return Removal{}, err
 	}
 	return p.RemoveReceipts(ctx, key, user)

@@ -23,7 +23,7 @@ type ScheduledPush struct {
 // Scheduled lists the scheduled pushes of key, in the order of their names.
 func (p *Publisher) Scheduled(ctx context.Context, key string) iter.Seq2[ScheduledPush, error] {
 	op := newOperation("list the scheduled pushes of", "GET /v1/keys/{key}/scheduled", key)
-	return list[ScheduledPush](ctx, p, op, "scheduled", "after")
+	return p.list[ScheduledPush](ctx, op, "scheduled", "after")
 }
 
 // CancelScheduled cancels the scheduled push of key with the given name, and reports whether it has
@@ -41,6 +41,6 @@ func (p *Publisher) CancelAllScheduled(ctx context.Context, key string) (int, er
 
 func (p *Publisher) cancelScheduled(ctx context.Context, key string, query url.Values) (int, error) {
 	op := newOperation("cancel scheduled pushes of", "DELETE /v1/keys/{key}/scheduled", key)
-	done, err := do[struct{ Cancelled int }](ctx, p, op.withQuery(query))
+	done, err := p.do[struct{ Cancelled int }](ctx, op.withQuery(query))
 	return done.Cancelled, err
 }

@@ -50,7 +50,7 @@ func (p *Publisher) Messages(ctx context.Context, key string, r Range) iter.Seq2
 		cursor = "before"
 	}
 	op := newOperation("list the messages of", "GET /v1/keys/{key}/messages", key)
-	return list[StoredMessage](ctx, p, op.withQuery(query), "messages", cursor)
+	return p.list[StoredMessage](ctx, op.withQuery(query), "messages", cursor)
 }
 
 // DeleteMessages deletes the messages of key with the given IDs, and returns how many it has
@@ -73,6 +73,6 @@ func (p *Publisher) DeleteAllMessages(ctx context.Context, key string) (int, err
 
 func (p *Publisher) deleteMessages(ctx context.Context, key string, ids []string) (int, error) {
 	op := newOperation("delete messages of", "DELETE /v1/keys/{key}/messages", key)
-	done, err := do[struct{ Deleted int }](ctx, p, op.withQuery(url.Values{"id": ids}))
+	done, err := p.do[struct{ Deleted int }](ctx, op.withQuery(url.Values{"id": ids}))
 	return done.Deleted, err
 }

@@ -33,7 +33,7 @@ func (p *Publisher) CreateStream(ctx context.Context, key string, cfg StreamConf
 	cfg.ContentType = cmp.Or(cfg.ContentType, "text/plain; charset=utf-8")
 	op := streamOperation("create", http.MethodPut, key, "Content-Type", cfg.ContentType,
 		"Stream-Writer-Timeout", formatSeconds(cfg.WriterTimeout), "Stream-Ttl", formatSeconds(cfg.TTL))
-	if _, err := do[response](ctx, p, op); err != nil {
+	if _, err := p.do[response](ctx, op); err != nil {
 		return nil, err
 	}
 	return newStreamWriter(ctx, p, key, cfg), nil
@@ -45,19 +45,19 @@ func (p *Publisher) CreateStream(ctx context.Context, key string, cfg StreamConf
 func (p *Publisher) AppendToStream(ctx context.Context, key string, value any) error {
 	op := streamOperation("append to", http.MethodPost, key).withBody([]any{value})
 	op.atMostOnce = true
-	_, err := do[response](ctx, p, op)
+	_, err := p.do[response](ctx, op)
 	return err
 }
 
 // StopStream stops a stream, unless it is closed. Its readers and its writer are notified.
 func (p *Publisher) StopStream(ctx context.Context, key string) error {
-	_, err := do[response](ctx, p, streamOperation("stop", http.MethodPost, key, "Stream-Stop", "true"))
+	_, err := p.do[response](ctx, streamOperation("stop", http.MethodPost, key, "Stream-Stop", "true"))
 	return err
 }
 
 // DeleteStream deletes a stream. It also succeeds if the stream does not exist.
 func (p *Publisher) DeleteStream(ctx context.Context, key string) error {
-	if _, err := do[response](ctx, p, streamOperation("delete", http.MethodDelete, key)); !errors.Is(err, ErrStreamNotFound) {
+	if _, err := p.do[response](ctx, streamOperation("delete", http.MethodDelete, key)); !errors.Is(err, ErrStreamNotFound) {
 		return err
 	}
 	return nil
@@ -73,7 +73,7 @@ func (p *Publisher) ReadStream(ctx context.Context, key string) iter.Seq2[[]byte
 		op := streamOperation("read", http.MethodGet, key)
 		op.waits = true
 		for offset := "-1"; ; {
-			resp, err := do[response](ctx, p, op.withQuery(url.Values{"offset": {offset}, "live": {"long-poll"}}))
+			resp, err := p.do[response](ctx, op.withQuery(url.Values{"offset": {offset}, "live": {"long-poll"}}))
 			offset = resp.header.Get("Stream-Next-Offset")
 			if err == nil && offset == "" {
 				err = op.wrap(errProtocol)

@@ -167,7 +167,7 @@ func (w *StreamWriter) send(body []byte) error {
 	if body == nil {
 		op.header.Set("Stream-Closed", "true")
 	}
-	resp, err := do[response](w.ctx, w.p, op.withBody(body))
+	resp, err := w.p.do[response](w.ctx, op.withBody(body))
 	return cmp.Or(err, resp.earlyEnd())
 }
 
@@ -235,7 +235,7 @@ func (w *StreamWriter) watch() {
 			lastSeq = seq
 			continue
 		}
-		resp, err := do[response](w.ctx, w.p, streamOperation("describe", http.MethodHead, w.key))
+		resp, err := w.p.do[response](w.ctx, streamOperation("describe", http.MethodHead, w.key))
 		var end error
 		switch refusal, isRefused := errors.AsType[*Error](err); {
 		case resp.isClosed():

@@ -45,7 +45,7 @@ func (p *Publisher) createToken(ctx context.Context, key string, body object, li
 	if lifetime != 0 {
 		body["lifetime"] = int64((lifetime + time.Second - 1) / time.Second)
 	}
-	return do[Token](ctx, p, newOperation("create a token for", "POST /v1/keys/{key}/tokens", key).withBody(body))
+	return p.do[Token](ctx, newOperation("create a token for", "POST /v1/keys/{key}/tokens", key).withBody(body))
 }
 
 // Revocation is the result of a revocation.
@@ -70,10 +70,10 @@ func (p *Publisher) RevokeTokens(ctx context.Context, key string) (Revocation, e
 }
 
 func (p *Publisher) revoke(ctx context.Context, key string, which any) (Revocation, error) {
-	done, err := do[struct {
+	done, err := p.do[struct {
 		Revocation
 		Missing []string
-	}](ctx, p, newOperation("revoke tokens of", "DELETE /v1/keys/{key}/tokens", key).withBody(which))
+	}](ctx, newOperation("revoke tokens of", "DELETE /v1/keys/{key}/tokens", key).withBody(which))
 	done.Incomplete = len(done.Missing) > 0
 	return done.Revocation, err
 }

@@ -30,7 +30,7 @@ func (p *Publisher) UserKeys(ctx context.Context, user, prefix string) iter.Seq2
 	return func(yield func(string, error) bool) {
 		isIncomplete := false
 		for after := ""; ; {
-			page, err := do[keyPage](ctx, p, op.withQuery(optional("prefix", prefix, "after", after)))
+			page, err := p.do[keyPage](ctx, op.withQuery(optional("prefix", prefix, "after", after)))
 			if err != nil {
 				yield("", err)
 				return

@@ -36,7 +36,7 @@ func (p *Publisher) UsersOnline(ctx context.Context, users ...string) (UserStatu
 		}
 	}
 	op := newOperation("ask who is online", "POST /v1/users/online", "")
-	return do[UserStatuses](ctx, p, op.withBody(object{"users": append([]string{}, users...)}))
+	return p.do[UserStatuses](ctx, op.withBody(object{"users": append([]string{}, users...)}))
 }
 
 // UserDetails is the result of Publisher.User. UserStatuses explains Missing and LastSeenError.
@@ -62,7 +62,7 @@ type Connection struct {
 
 // User returns the status and the connections of user.
 func (p *Publisher) User(ctx context.Context, user string) (UserDetails, error) {
-	return do[UserDetails](ctx, p, newOperation("describe user", "GET /v1/users/{user}", user))
+	return p.do[UserDetails](ctx, newOperation("describe user", "GET /v1/users/{user}", user))
 }
 
 // Disconnection is the result of closing the connections of a user or a key.
@@ -89,7 +89,7 @@ func (p *Publisher) DisconnectUserWith(ctx context.Context, user string, o Disco
 	if o.Code != 0 {
 		query.Set("code", strconv.Itoa(o.Code))
 	}
-	return do[Disconnection](ctx, p, newOperation("disconnect user", "DELETE /v1/users/{user}/connections", user).withQuery(query))
+	return p.do[Disconnection](ctx, newOperation("disconnect user", "DELETE /v1/users/{user}/connections", user).withQuery(query))
 }
 
 // RevokeUser revokes all tokens that have been issued to user so far, including JWTs, and closes
@@ -97,7 +97,7 @@ func (p *Publisher) DisconnectUserWith(ctx context.Context, user string, o Disco
 // issued after it has returned are valid. It takes about a second. The servers in
 // Disconnection.Missing may not have applied it in full; call it again when they are back.
 func (p *Publisher) RevokeUser(ctx context.Context, user string) (Disconnection, error) {
-	return do[Disconnection](ctx, p, newOperation("revoke the tokens of user", "DELETE /v1/users/{user}/tokens", user))
+	return p.do[Disconnection](ctx, newOperation("revoke the tokens of user", "DELETE /v1/users/{user}/tokens", user))
 }
 
 // Erasure is the result of Publisher.EraseUser.
@@ -116,5 +116,5 @@ type Erasure struct {
 // which the user was last seen, and the user's own keys. The messages that the user has sent to
 // other keys remain. Calling it again is safe.
 func (p *Publisher) EraseUser(ctx context.Context, user string) (Erasure, error) {
-	return do[Erasure](ctx, p, newOperation("erase user", "DELETE /v1/users/{user}", user))
+	return p.do[Erasure](ctx, newOperation("erase user", "DELETE /v1/users/{user}", user))
 }

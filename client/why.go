@@ -71,5 +71,5 @@ func (p *Publisher) Why(ctx context.Context, key, id, user string) (Explanation,
 	if id == "" { // The server would list all messages of the key.
 		return Explanation{}, op.wrap(errors.New("the ID is empty"))
 	}
-	return do[Explanation](ctx, p, op.withQuery(optional("key", key, "id", id, "user", user)))
+	return p.do[Explanation](ctx, op.withQuery(optional("key", key, "id", id, "user", user)))
 }

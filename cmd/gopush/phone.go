@@ -29,7 +29,7 @@ func (*phoneTestCmd) Help() string {
 
 // Run sends the notifications, and prints the answers.
 func (c *phoneTestCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
-	results, err := callForUser(ctx, &c.userAction, line, (*client.Publisher).TestPhones)
+	results, err := c.call(ctx, line, (*client.Publisher).TestPhones)
 	if err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ func (c *userExportCmd) Run(ctx context.Context, app *kong.Kong, line commandLin
 		out, commit = file, file.commit
 	}
 	var head exportHead
-	done, err := callForUser(ctx, &c.userAction, line, func(p *client.Publisher, ctx context.Context, user string) (client.Export, error) {
+	done, err := c.call(ctx, line, func(p *client.Publisher, ctx context.Context, user string) (client.Export, error) {
 		return p.ExportUser(ctx, user, io.MultiWriter(out, &head))
 	})
 	if err == nil {

@@ -28,7 +28,7 @@ func namespaceLabel(prefix string) string { return namespaceKind().labelOf(prefi
 // UnmarshalText implements encoding.TextUnmarshaler. The text is a JSON array of objects, or a
 // single object. UnmarshalText appends to list, so that a flag can be repeated.
 func (list *Namespaces) UnmarshalText(text []byte) error {
-	return appendTables(namespaceKind(), (*[]Namespace)(list), text)
+	return namespaceKind().appendTables((*[]Namespace)(list), text)
 }
 
 // Digest returns a short text with which nodes can compare their namespaces. It does not depend on

@@ -46,7 +46,7 @@ func phoneAppKind() *tableKind {
 
 // UnmarshalText implements encoding.TextUnmarshaler, like Namespaces.UnmarshalText.
 func (list *PhoneApps) UnmarshalText(text []byte) error {
-	return appendTables(phoneAppKind(), (*[]PhoneApp)(list), text)
+	return phoneAppKind().appendTables((*[]PhoneApp)(list), text)
 }
 
 func (a *PhoneApp) label() string { return phoneAppKind().labelOf(valueOrZero(a.Name)) }

@@ -79,7 +79,7 @@ func pusherKind() *tableKind {
 
 // UnmarshalText implements encoding.TextUnmarshaler, like Namespaces.UnmarshalText.
 func (list *PusherApps) UnmarshalText(text []byte) error {
-	return appendTables(pusherKind(), (*[]PusherApp)(list), text)
+	return pusherKind().appendTables((*[]PusherApp)(list), text)
 }
 
 // Digest returns a short text with which nodes can compare their apps. It depends neither on the

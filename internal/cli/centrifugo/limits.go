@@ -17,10 +17,10 @@ func (t *translation) translateLimits() {
 		b.set("max_connections_per_user", n)
 	}
 	if n := t.number("channel.max_length"); n > 0 {
-		b.set("max_key_bytes", clamp(t, n, 1, 255, "channel.max_length"))
+		b.set("max_key_bytes", t.clamp(n, 1, 255, "channel.max_length"))
 	}
 	if n := t.number("client.queue_max_size"); n > 0 {
-		b.set("max_pending_bytes", clamp(t, n, 1, 1<<30, "client.queue_max_size"))
+		b.set("max_pending_bytes", t.clamp(n, 1, 1<<30, "client.queue_max_size"))
 	}
 	t.translatePingInterval(b)
 	t.translateMessageSize(b)
@@ -38,7 +38,7 @@ func (t *translation) translateLimits() {
 func (t *translation) translatePingInterval(b *block) {
 	const path = "client.ping_interval"
 	if interval := t.duration(path); interval != 0 {
-		b.set("centrifuge_ping_interval", clamp(t, interval, 25*time.Second, time.Hour, path).String())
+		b.set("centrifuge_ping_interval", t.clamp(interval, 25*time.Second, time.Hour, path).String())
 	}
 }
 
@@ -69,7 +69,7 @@ func (t *translation) translateMessageSize(b *block) {
 	}
 	switch {
 	case t.clientsPublish && limit != byDefault:
-		b.set("max_message_bytes", clamp(t, limit, 1, 64<<20, path))
+		b.set("max_message_bytes", t.clamp(limit, 1, 64<<20, path))
 		t.advise("This became max_message_bytes, which also limits what your backend publishes. Check that it is large enough.", path)
 	case t.clientsPublish:
 		t.note("Centrifugo accepts 64 KiB from a client, but gopush accepts publications of 1 MiB from clients and backends. "+
@@ -81,7 +81,7 @@ func (t *translation) translateMessageSize(b *block) {
 
 // clamp returns the value in the range from low to high that is nearest to the value of the option
 // at path. It adds a note if the two differ.
-func clamp[T int64 | time.Duration](t *translation, value, low, high T, path string) T {
+func (t *translation) clamp[T int64 | time.Duration](value, low, high T, path string) T {
 	nearest := min(max(value, low), high)
 	if nearest != value {
 		t.advise(fmt.Sprintf("The value is outside the range that gopush allows, so the result has %v. Check that this suits your app.", nearest), path)

@@ -212,8 +212,8 @@ func (c channelOptions) translateHistory() {
 		c.set("expire", "0s")
 	} else {
 		c.set("history", class)
-		c.set("max_stored", clamp(c.translation, size, 1, 1<<24, sizePath))
-		c.set("expire", formatDuration(clamp(c.translation, ttl, time.Second, 100*365*24*time.Hour, ttlPath)))
+		c.set("max_stored", c.translation.clamp(size, 1, 1<<24, sizePath))
+		c.set("expire", formatDuration(c.translation.clamp(ttl, time.Second, 100*365*24*time.Hour, ttlPath)))
 		c.checkReadLimits(size, class, forced || allowed)
 	}
 	switch {

@@ -14,6 +14,6 @@ func (t *translation) translateProcess() {
 	b.setText("node", t.text("node.name"))
 	b.setText("log_level", logLevels[strings.ToLower(t.text("log.level"))])
 	if timeout := t.duration("shutdown.timeout"); timeout > 0 {
-		b.set("drain_timeout", formatDuration(clamp(t, timeout, 0, 24*time.Hour, "shutdown.timeout")))
+		b.set("drain_timeout", formatDuration(t.clamp(timeout, 0, 24*time.Hour, "shutdown.timeout")))
 	}
 }

@@ -133,8 +133,8 @@ const unusedProxy = "No event uses this proxy or this option, so it is left out.
 // share these settings.
 func (t *translation) translateProxyOptions() {
 	if b := t.proxies.hooks; len(t.proxies.used) > 0 {
-		timeouts := perProxy(t, "longest timeout", func(p proxy) (time.Duration, string) { return cmp.Or(t.duration(p.timeout), time.Second), p.timeout })
-		b.set("hooks.timeout", clamp(t, slices.Max(timeouts), 10*time.Millisecond, time.Minute, t.proxies.used[slices.Index(timeouts, slices.Max(timeouts))].timeout).String())
+		timeouts := t.perProxy("longest timeout", func(p proxy) (time.Duration, string) { return cmp.Or(t.duration(p.timeout), time.Second), p.timeout })
+		b.set("hooks.timeout", t.clamp(slices.Max(timeouts), 10*time.Millisecond, time.Minute, t.proxies.used[slices.Index(timeouts, slices.Max(timeouts))].timeout).String())
 		t.translateHeaders(b)
 		if slices.Contains(t.switches("include_connection_meta", "meta of the connection"), true) {
 			b.set("hooks.include_meta", true)
@@ -156,7 +156,7 @@ func (t *translation) translateProxyOptions() {
 
 // perProxy returns the value that read finds for each proxy in use. If the values differ, it notes
 // that all hooks get the same one, which the argument "shared" describes.
-func perProxy[T comparable](t *translation, shared string, read func(proxy) (value T, path string)) (values []T) {
+func (t *translation) perProxy[T comparable](shared string, read func(proxy) (value T, path string)) (values []T) {
 	var paths []string
 	for _, p := range t.proxies.used {
 		value, path := read(p)
@@ -170,13 +170,13 @@ func perProxy[T comparable](t *translation, shared string, read func(proxy) (val
 
 // switches returns the value of a boolean option for each proxy in use.
 func (t *translation) switches(option, shared string) []bool {
-	return perProxy(t, shared, func(p proxy) (bool, string) { return t.isOn(p.common + option), p.common + option })
+	return t.perProxy(shared, func(p proxy) (bool, string) { return t.isOn(p.common + option), p.common + option })
 }
 
 // translateHeaders translates the headers that hooks get from clients and from the node.
 func (t *translation) translateHeaders(b *block) {
 	passed, static := map[string]bool{}, map[string]string{}
-	perProxy(t, "client's headers that any proxy got", func(p proxy) (string, string) {
+	t.perProxy("client's headers that any proxy got", func(p proxy) (string, string) {
 		own := map[string]bool{}
 		for _, name := range t.texts(p.common + "http_headers") {
 			name = http.CanonicalHeaderKey(name)
@@ -188,7 +188,7 @@ func (t *translation) translateHeaders(b *block) {
 		}
 		return strings.Join(slices.Sorted(maps.Keys(own)), " "), p.common + "http_headers"
 	})
-	perProxy(t, "static headers of all proxies", func(p proxy) (string, string) {
+	t.perProxy("static headers of all proxies", func(p proxy) (string, string) {
 		own := t.headers(p.staticHeaders)
 		for name, value := range own {
 			name = http.CanonicalHeaderKey(name)

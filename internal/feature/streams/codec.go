@@ -25,7 +25,7 @@ func (c *codec) err() error {
 	return nil
 }
 
-func number[T ~int64 | ~int | ~uint8](c *codec, v *T) {
+func (c *codec) number[T ~int64 | ~int | ~uint8](v *T) {
 	if !c.isReading {
 		c.out = binary.AppendVarint(c.out, int64(*v))
 		return
@@ -40,7 +40,7 @@ func number[T ~int64 | ~int | ~uint8](c *codec, v *T) {
 
 func (c *codec) text(s *string) {
 	n := len(*s)
-	number(c, &n)
+	c.number(&n)
 	switch {
 	case !c.isReading:
 		c.out = append(c.out, *s...)
@@ -59,7 +59,7 @@ func (c *codec) flags(flags ...*bool) {
 			bits |= 1 << i
 		}
 	}
-	number(c, &bits)
+	c.number(&bits)
 	if c.isReading {
 		for i, f := range flags {
 			*f = bits&(1<<i) != 0
@@ -74,7 +74,7 @@ func (c *codec) time(t *time.Time) {
 	if !t.IsZero() {
 		milli = max(t.UnixMilli(), 1)
 	}
-	number(c, &milli)
+	c.number(&milli)
 	if c.isReading && milli != 0 {
 		*t = time.UnixMilli(milli)
 	}
@@ -83,16 +83,16 @@ func (c *codec) time(t *time.Time) {
 // duration handles a duration to the millisecond.
 func (c *codec) duration(d *time.Duration) {
 	milli := d.Milliseconds()
-	number(c, &milli)
+	c.number(&milli)
 	if c.isReading {
 		*d = time.Duration(milli) * time.Millisecond
 	}
 }
 
 // length encodes or decodes the length of a list. Decoding also allocates the list.
-func length[T any](c *codec, list *[]T) {
+func (c *codec) length[T any](list *[]T) {
 	n := len(*list)
-	number(c, &n)
+	c.number(&n)
 	switch {
 	case !c.isReading || n == 0:
 	case n < 0 || n > len(c.in):
@@ -113,29 +113,29 @@ func (s *Settings) code(c *codec) {
 func (o *Origin) code(c *codec) {
 	c.text(&o.Key)
 	if o.Key != "" {
-		number(c, &o.ID)
-		number(c, &o.Offset)
-		number(c, &o.SubOffset)
+		c.number(&o.ID)
+		c.number(&o.Offset)
+		c.number(&o.SubOffset)
 	}
 }
 
 func (p *Producer) code(c *codec) {
 	c.text(&p.ID)
 	if p.ID != "" {
-		number(c, &p.Epoch)
-		number(c, &p.Seq)
+		c.number(&p.Epoch)
+		c.number(&p.Seq)
 	}
 }
 
 // code handles all fields but Tail, which follows from the message that carries the state.
 func (s *State) code(c *codec) {
 	s.Settings.code(c)
-	number(c, &s.ID)
+	c.number(&s.ID)
 	// Lost is stored as Abandoned with a flag.
 	ending, isLost := min(s.Ending, Abandoned), s.Ending == Lost
-	number(c, &ending)
-	number(c, &s.Size)
-	number(c, &s.Appends)
+	c.number(&ending)
+	c.number(&s.Size)
+	c.number(&s.Appends)
 	c.time(&s.Written)
 	c.duration(&s.Lifetime)
 	s.Origin.code(c)

@@ -40,7 +40,7 @@ type forkRef struct {
 
 func (f *forkRef) code(c *codec) {
 	c.text(&f.key)
-	number(c, &f.nonce)
+	c.number(&f.nonce)
 }
 
 func isNotFound(err error) bool { return errors.Is(err, ErrNotFound) }

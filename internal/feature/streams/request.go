@@ -36,14 +36,14 @@ type request struct {
 }
 
 func (q *request) code(c *codec) {
-	number(c, &q.op)
+	c.number(&q.op)
 	q.settings.code(c)
 	c.flags(&q.close)
 	c.text(&q.seq)
 	q.producer.code(c)
 	c.duration(&q.lifetime)
 	q.origin.code(c)
-	number(c, &q.depth)
+	c.number(&q.depth)
 	q.fork.code(c)
 }
 
@@ -83,13 +83,13 @@ type answer struct {
 }
 
 func (a *answer) code(c *codec) {
-	number(c, &a.refusal)
+	c.number(&a.refusal)
 	c.text(&a.text)
 	c.flags(&a.IsRepeated, &a.isRemoved)
 	a.State.code(c)
-	number(c, &a.Tail)
+	c.number(&a.Tail)
 	a.Producer.code(c)
-	number(c, &a.nonce)
+	c.number(&a.nonce)
 }
 
 // refusals returns the errors that an answer can have. New ones must be added at the end.

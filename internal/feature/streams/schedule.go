@@ -91,9 +91,9 @@ func abandonmentOf(st *State) abandonment { return abandonment{st.ID, st.Size, s
 // code handles the fields that are not in the name of the item.
 func (e *dueEntry) code(c *codec) {
 	c.time(&e.added)
-	number(c, &e.reported)
-	number(c, &e.overdue.id)
-	number(c, &e.overdue.size)
+	c.number(&e.reported)
+	c.number(&e.overdue.id)
+	c.number(&e.overdue.size)
 	c.time(&e.overdue.written)
 }
 

@@ -71,7 +71,7 @@ func (e *export) writePhones(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return writeEach(e, "phone", "", phones, func(p *devices.PhoneJSON) any {
+	return e.writeEach("phone", "", phones, func(p *devices.PhoneJSON) any {
 		return object{"app": p.App, "service": p.Service, "renewed": p.Renewed, "expires": p.Expires}
 	})
 }
@@ -107,7 +107,7 @@ func (e *export) writePositions(ctx context.Context, key string) error {
 	if err != nil {
 		return err
 	}
-	return writeEach(e, "position", key, receipts, func(r *positions.Receipt) any {
+	return e.writeEach("position", key, receipts, func(r *positions.Receipt) any {
 		return struct {
 			Device       string    `json:"device,omitempty"`
 			Acknowledged string    `json:"acknowledged"`
@@ -151,7 +151,7 @@ func (e *export) writeBrowsers(ctx context.Context, key string) error {
 }
 
 // writeEach writes a line for each value, with the data that describe returns.
-func writeEach[T any](e *export, lineType, key string, values []T, describe func(*T) any) error {
+func (e *export) writeEach[T any](lineType, key string, values []T, describe func(*T) any) error {
 	for i := range values {
 		if err := e.write(line{lineType, key, describe(&values[i])}); err != nil {
 			return err

@@ -62,7 +62,7 @@ func (e *export) writeScheduled(ctx context.Context, key string) error {
 	for after := ""; ; {
 		pushes, hasMore, err := e.Schedules.List(ctx, key, after, pageMessages)
 		if err == nil {
-			err = writeEach(e, "scheduled", key, pushes, func(p *message.Push) any { return web.NewScheduledPush(p) })
+			err = e.writeEach("scheduled", key, pushes, func(p *message.Push) any { return web.NewScheduledPush(p) })
 		}
 		if err != nil || !hasMore {
 			return err

@@ -23,7 +23,7 @@ type claimer struct {
 
 // ClaimPending implements store.Groups.
 func (r Rules) ClaimPending(ctx context.Context, claim message.PendingClaim, ids []int64) ([]message.Message, error) {
-	return run(ctx, r, claim.Key, claim.Group, func(g *Group) ([]message.Message, error) {
+	return r.run(ctx, claim.Key, claim.Group, func(g *Group) ([]message.Message, error) {
 		if err := g.checkConsumerLimit(claim.Consumer); err != nil {
 			return nil, err
 		}
@@ -42,7 +42,7 @@ func (r Rules) ClaimPending(ctx context.Context, claim message.PendingClaim, ids
 func (r Rules) AutoClaim(ctx context.Context, claim message.PendingClaim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error) {
 	claim.Count, claim.Force = -1, false
 	var c claimer
-	next, err = run(ctx, r, claim.Key, claim.Group, func(g *Group) (int64, error) {
+	next, err = r.run(ctx, claim.Key, claim.Group, func(g *Group) (int64, error) {
 		if err := g.checkConsumerLimit(claim.Consumer); err != nil {
 			return 0, err
 		}

@@ -10,7 +10,7 @@ import (
 
 // CreateConsumer implements store.Groups.
 func (r Rules) CreateConsumer(ctx context.Context, key, group, consumer string) (bool, error) {
-	return run(ctx, r, key, group, func(g *Group) (created bool, err error) {
+	return r.run(ctx, key, group, func(g *Group) (created bool, err error) {
 		consumers, err := g.Tx.Consumers()
 		if _, found := consumers[consumer]; found || err != nil {
 			return false, err
@@ -24,7 +24,7 @@ func (r Rules) CreateConsumer(ctx context.Context, key, group, consumer string) 
 
 // DeleteConsumer implements store.Groups.
 func (r Rules) DeleteConsumer(ctx context.Context, key, group, consumer string) (pending int, err error) {
-	return run(ctx, r, key, group, func(g *Group) (int, error) {
+	return r.run(ctx, key, group, func(g *Group) (int, error) {
 		var ids []int64
 		for p, err := range g.Tx.ScanPending(0) {
 			if err != nil {
@@ -43,7 +43,7 @@ func (r Rules) DeleteConsumer(ctx context.Context, key, group, consumer string) 
 
 // Consumers implements store.Groups.
 func (r Rules) Consumers(ctx context.Context, key, group string) ([]message.Consumer, error) {
-	return run(ctx, r, key, group, func(g *Group) (consumers []message.Consumer, err error) {
+	return r.run(ctx, key, group, func(g *Group) (consumers []message.Consumer, err error) {
 		_, pending, err := g.summarizePending()
 		if err != nil {
 			return nil, err

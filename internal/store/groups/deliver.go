@@ -9,7 +9,7 @@ import (
 
 // ReadGroup implements store.Groups.
 func (r Rules) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
-	return run(ctx, r, q.Key, q.Group, func(g *Group) ([]message.Message, error) {
+	return r.run(ctx, q.Key, q.Group, func(g *Group) ([]message.Message, error) {
 		if err := g.checkConsumerLimit(q.Consumer); err != nil {
 			return nil, err
 		}
@@ -66,7 +66,7 @@ func (g *Group) addPending(consumer string, messages []message.Message) error {
 
 // ReadPending implements store.Groups.
 func (r Rules) ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
-	return run(ctx, r, key, group, func(g *Group) (found []message.Delivery, err error) {
+	return r.run(ctx, key, group, func(g *Group) (found []message.Delivery, err error) {
 		if err := g.checkConsumerLimit(consumer); err != nil {
 			return nil, err
 		}

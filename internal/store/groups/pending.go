@@ -14,7 +14,7 @@ func (r Rules) Ack(ctx context.Context, key, group string, ids ...int64) (int, e
 	if !slices.IsSorted(ids) {
 		ids = slices.Sorted(slices.Values(ids))
 	}
-	n, err := run(ctx, r, key, group, func(g *Group) (int, error) { return g.Tx.DropPending(ids...) })
+	n, err := r.run(ctx, key, group, func(g *Group) (int, error) { return g.Tx.DropPending(ids...) })
 	if errors.Is(err, message.ErrNoKey) || errors.Is(err, message.ErrNoGroup) {
 		return 0, nil
 	}
@@ -23,7 +23,7 @@ func (r Rules) Ack(ctx context.Context, key, group string, ids ...int64) (int, e
 
 // Pending implements store.Groups.
 func (r Rules) Pending(ctx context.Context, key, group string) (message.PendingSummary, error) {
-	return run(ctx, r, key, group, func(g *Group) (message.PendingSummary, error) {
+	return r.run(ctx, key, group, func(g *Group) (message.PendingSummary, error) {
 		summary, byConsumer, err := g.summarizePending()
 		for name, n := range byConsumer {
 			summary.Consumers = append(summary.Consumers, message.Consumer{Name: name, Pending: n})
@@ -53,7 +53,7 @@ func (g *Group) summarizePending() (summary message.PendingSummary, byConsumer m
 
 // PendingRange implements store.Groups.
 func (r Rules) PendingRange(ctx context.Context, key, group string, f message.PendingFilter) ([]message.Pending, error) {
-	return run(ctx, r, key, group, func(g *Group) (found []message.Pending, err error) {
+	return r.run(ctx, key, group, func(g *Group) (found []message.Pending, err error) {
 		for p, err := range g.Tx.ScanPending(f.From) {
 			if err != nil || p.ID > f.To || len(found) >= f.Count {
 				return found, err

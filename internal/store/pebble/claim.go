@@ -38,7 +38,7 @@ type claimResult struct {
 
 // claimAll claims, in one commit, the candidates that are still claimable.
 func (s *groupStore) claimAll(ctx context.Context, claim *message.PendingClaim, all []candidate) (claimResult, error) {
-	return doGroupWithResult(ctx, s, claim.Key, claim.Group, &op{entries: len(all), noSync: true}, func(c *commit, g *group) (found claimResult, err error) {
+	return s.doGroupWithResult(ctx, claim.Key, claim.Group, &op{entries: len(all), noSync: true}, func(c *commit, g *group) (found claimResult, err error) {
 		if err := s.checkConsumerLimit(c, g, claim.Consumer); err != nil {
 			return found, err
 		}

@@ -12,7 +12,7 @@ import (
 
 // CreateConsumer implements store.Groups.
 func (s *groupStore) CreateConsumer(ctx context.Context, key, name, consumer string) (bool, error) {
-	return doGroupWithResult(ctx, s, key, name, &op{needsSpace: true}, func(c *commit, g *group) (created bool, err error) {
+	return s.doGroupWithResult(ctx, key, name, &op{needsSpace: true}, func(c *commit, g *group) (created bool, err error) {
 		value, err := c.lookup(g.consumerKey(consumer))
 		if err != nil || value != nil {
 			return false, err
@@ -79,7 +79,7 @@ func (s *groupStore) recordDelivery(c *commit, g *group, consumer string, n int)
 
 // DeleteConsumer implements store.Groups.
 func (s *groupStore) DeleteConsumer(ctx context.Context, key, name, consumer string) (int, error) {
-	return doGroupWithResult(ctx, s, key, name, &op{}, func(c *commit, g *group) (int, error) {
+	return s.doGroupWithResult(ctx, key, name, &op{}, func(c *commit, g *group) (int, error) {
 		value, err := c.lookup(g.consumerKey(consumer))
 		if err != nil || value == nil {
 			return 0, err

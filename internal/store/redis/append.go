@@ -107,7 +107,7 @@ func splitIntoParts(entries []store.Entry) []part {
 // each entry to results. Each part must belong to a different key.
 func (s *messageStore) appendParts(ctx context.Context, parts []part, entries []store.Entry, results []error) {
 	build := func(parts []part) scriptCall { return s.appendCall(parts, entries) }
-	replies := runMultiKey(ctx, s.redis, parts, countFittingParts, build)
+	replies := s.redis.runMultiKey(ctx, parts, countFittingParts, build)
 	for i := range replies {
 		r := &replies[i]
 		outcome := appendOutcome{err: r.Err}

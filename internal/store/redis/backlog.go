@@ -23,7 +23,7 @@ const maxBacklogKeys = 16
 func (s *messageStore) BacklogBatch(ctx context.Context, queries []store.BacklogQuery) []store.Result[store.Backlog] {
 	fit := func(queries []store.BacklogQuery) int { return min(len(queries), maxBacklogKeys) }
 	results := make([]store.Result[store.Backlog], len(queries))
-	for i, r := range runMultiKey(ctx, s.redis, queries, fit, s.backlogCall) {
+	for i, r := range s.redis.runMultiKey(ctx, queries, fit, s.backlogCall) {
 		key := queries[i].Key
 		parse := func(m rueidis.RedisMessage) (store.Backlog, error) { return s.parseBacklog(key, m) }
 		results[i] = parseResult(r, parse, "read", key)

@@ -126,7 +126,7 @@ func parseAutoClaim(key string, values []rueidis.RedisMessage) (claimed []messag
 	}
 	t := tuple{values: values}
 	claimed, err = parseEntries(key, t.array(0))
-	deleted = parseAt(&t, 1, parseStreamIDs)
+	deleted = t.parseAt(1, parseStreamIDs)
 	if t.text(2) != "" {
 		next = t.streamID(2)
 	}

@@ -173,9 +173,9 @@ func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 		return nil, fmt.Errorf("groupsof.lua replied %d values", len(values))
 	}
 	t := tuple{values: values}
-	infos, fields := t.array(1), parseAt(&t, 2, (*rueidis.RedisMessage).AsStrSlice)
+	infos, fields := t.array(1), t.parseAt(2, (*rueidis.RedisMessage).AsStrSlice)
 	length, behind := t.number(3), t.number(4)
-	oldest, unexpired := parseAt(&t, 5, parseStreamIDs), parseAt(&t, 6, parseStreamIDs)
+	oldest, unexpired := t.parseAt(5, parseStreamIDs), t.parseAt(6, parseStreamIDs)
 	if t.err != nil {
 		return nil, t.err
 	}

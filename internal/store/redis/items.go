@@ -50,7 +50,7 @@ func (s *itemStore) writeItems(ctx context.Context, sc script, items []store.Ite
 	build := func(parts []itemPart) scriptCall { return s.itemsCall(sc, parts) }
 	var failure error
 	mayHaveWritten := false
-	for _, r := range runMultiKey(ctx, s.redis, splitItems(items), countFittingItemParts, build) {
+	for _, r := range s.redis.runMultiKey(ctx, splitItems(items), countFittingItemParts, build) {
 		failure = cmp.Or(failure, r.Err)
 		mayHaveWritten = mayHaveWritten || !errors.Is(r.Err, store.ErrUnavailable)
 	}
@@ -133,7 +133,7 @@ func (s *itemStore) CreateItem(ctx context.Context, it store.Item) (stored store
 		sc = createReserveItemScript
 	}
 	build := func(parts []itemPart) scriptCall { return s.itemsCall(sc, parts) }
-	r := runMultiKey(ctx, s.redis, splitItems([]store.Item{it}), countFittingItemParts, build)[0]
+	r := s.redis.runMultiKey(ctx, splitItems([]store.Item{it}), countFittingItemParts, build)[0]
 	if errors.Is(r.Err, store.ErrUnavailable) {
 		if existing := s.findDurableItem(ctx, &it); existing != nil {
 			return *existing, false, nil

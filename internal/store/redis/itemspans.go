@@ -37,7 +37,7 @@ func (s *itemStore) ReadItems(ctx context.Context, spans []store.Span) ([][]stor
 	fit := func(rest []spanReader) int { return min(len(rest), maxAppendKeys) }
 	for len(readers) > 0 {
 		now := s.now()
-		for i, page := range runMultiKey(ctx, s.redis, readers, fit, s.pagesCall) {
+		for i, page := range s.redis.runMultiKey(ctx, readers, fit, s.pagesCall) {
 			if err := readers[i].addPage(page, now); err != nil {
 				return nil, fmt.Errorf("list items: %w", err)
 			}

@@ -17,7 +17,7 @@ import (
 // One call for many keys costs Redis much less than one call per key, but all Redis keys of a call
 // must be on one server. So each key gets its own call in a Redis Cluster, and behind a proxy that
 // has answered a call with CROSSSLOT. All calls share one round trip.
-func runMultiKey[T any](ctx context.Context, c *caller, items []T, fit func([]T) int, build func([]T) scriptCall) []reply {
+func (c *caller) runMultiKey[T any](ctx context.Context, items []T, fit func([]T) int, build func([]T) scriptCall) []reply {
 	replies := make([]reply, 0, len(items))
 	isSharded := c.pool.isCluster() || c.isSharded.Load()
 	var chunks [][]T
@@ -35,7 +35,7 @@ func runMultiKey[T any](ctx context.Context, c *caller, items []T, fit func([]T)
 	for i, r := range c.runBatch(ctx, calls) {
 		if len(chunks[i]) > 1 && isCrossSlot(r.Err) {
 			c.isSharded.Store(true)
-			replies = append(replies, runMultiKey(ctx, c, chunks[i], fit, build)...)
+			replies = append(replies, c.runMultiKey(ctx, chunks[i], fit, build)...)
 		} else {
 			replies = appendKeyReplies(replies, &calls[i], r, len(chunks[i]))
 		}

@@ -121,16 +121,16 @@ func parseTuple(r *rueidis.RedisMessage, n int, text string) tuple {
 }
 
 // parseAt parses the value of t at index i. It returns the zero value if t already has an error.
-func parseAt[T any](t *tuple, i int, parse func(*rueidis.RedisMessage) (T, error)) (v T) {
+func (t *tuple) parseAt[T any](i int, parse func(*rueidis.RedisMessage) (T, error)) (v T) {
 	if t.err == nil {
 		v, t.err = parse(&t.values[i])
 	}
 	return v
 }
 
-func (t *tuple) text(i int) string    { return parseAt(t, i, (*rueidis.RedisMessage).ToString) }
-func (t *tuple) number(i int) int64   { return parseAt(t, i, (*rueidis.RedisMessage).AsInt64) }
-func (t *tuple) streamID(i int) int64 { return parseAt(t, i, parseStreamID) }
+func (t *tuple) text(i int) string    { return t.parseAt(i, (*rueidis.RedisMessage).ToString) }
+func (t *tuple) number(i int) int64   { return t.parseAt(i, (*rueidis.RedisMessage).AsInt64) }
+func (t *tuple) streamID(i int) int64 { return t.parseAt(i, parseStreamID) }
 func (t *tuple) array(i int) []rueidis.RedisMessage {
-	return parseAt(t, i, (*rueidis.RedisMessage).ToArray)
+	return t.parseAt(i, (*rueidis.RedisMessage).ToArray)
 }

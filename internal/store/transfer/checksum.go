@@ -90,7 +90,7 @@ func (c *checksum) periodStart(t time.Time) int64 {
 }
 
 // addObject adds an object whose fields are in value, which must hold no pointers.
-func addObject[T comparable](c *checksum, kind Kind, expires time.Time, value T) {
+func (c *checksum) addObject[T comparable](kind Kind, expires time.Time, value T) {
 	p := period{kind, c.periodStart(expires)}
 	sum := c.sums[p]
 	c.sums[p] = total{sum.count + 1, sum.hash + maphash.Comparable(c.seed, value)}
@@ -112,35 +112,35 @@ func (c *checksum) add(b *store.Batch) {
 	}
 	for _, r := range b.IdemKeys {
 		digest := r.Digest()
-		addObject(c, IdemKeys, r.Expires, fields{numbers: [5]int64{r.ID, r.Expires.UnixMilli()}, data: [2]uint64{c.hash(digest[:])}})
+		c.addObject(IdemKeys, r.Expires, fields{numbers: [5]int64{r.ID, r.Expires.UnixMilli()}, data: [2]uint64{c.hash(digest[:])}})
 	}
 	for _, t := range b.Tokens {
-		addObject(c, Tokens, t.KeptUntil(), fields{[3]string{t.Key}, [5]int64{int64(t.Lifetime), t.Expires.UnixMilli()}, [2]uint64{c.hash(t.Hash[:])}})
+		c.addObject(Tokens, t.KeptUntil(), fields{[3]string{t.Key}, [5]int64{int64(t.Lifetime), t.Expires.UnixMilli()}, [2]uint64{c.hash(t.Hash[:])}})
 	}
 	for _, it := range b.Items {
-		addObject(c, Items, it.Expires, fields{[3]string{it.Set, it.Name}, [5]int64{it.Version, it.ExpiresMilli()}, [2]uint64{c.hash(it.Value)}})
+		c.addObject(Items, it.Expires, fields{[3]string{it.Set, it.Name}, [5]int64{it.Version, it.ExpiresMilli()}, [2]uint64{c.hash(it.Value)}})
 	}
 }
 
 func (c *checksum) addPart(part *store.KeyPart) {
 	var never time.Time
 	if !part.IsContinued {
-		addObject(c, Keys, never, struct {
+		c.addObject(Keys, never, struct {
 			key  string
 			info store.Info
 		}{part.Key, part.Info})
 	}
 	for _, g := range part.Groups {
-		addObject(c, Groups, never, fields{names: [3]string{part.Key, g.Name}, numbers: [5]int64{g.Last, g.Read}})
+		c.addObject(Groups, never, fields{names: [3]string{part.Key, g.Name}, numbers: [5]int64{g.Last, g.Read}})
 		for _, consumer := range g.Consumers {
-			addObject(c, Consumers, never, fields{names: [3]string{part.Key, g.Name, consumer.Name}, numbers: [5]int64{consumer.Seen.UnixMilli()}})
+			c.addObject(Consumers, never, fields{names: [3]string{part.Key, g.Name, consumer.Name}, numbers: [5]int64{consumer.Seen.UnixMilli()}})
 		}
 	}
 	for i := range part.Messages {
 		m := &part.Messages[i]
 		c.buffer = m.Meta.Encode(c.buffer[:0])
 		expires := min(m.Expires.UnixMilli(), message.Never.UnixMilli())
-		addObject(c, Messages, m.Expires, fields{
+		c.addObject(Messages, m.Expires, fields{
 			[3]string{part.Key}, [5]int64{m.ID, m.Prev, expires, int64(m.GID), int64(m.Form)}, [2]uint64{c.hash(m.Payload), c.hash(c.buffer)},
 		})
 	}
@@ -148,11 +148,11 @@ func (c *checksum) addPart(part *store.KeyPart) {
 	// ranges move to another series, which would change the checksum.
 	for _, r := range part.Series {
 		ids := c.hash(fmt.Append(nil, r.IDs))
-		addObject(c, Series, r.Expires, fields{names: [3]string{part.Key, r.Series}, data: [2]uint64{ids}})
+		c.addObject(Series, r.Expires, fields{names: [3]string{part.Key, r.Series}, data: [2]uint64{ids}})
 	}
 	// The time of delivery is left out, because Redis keeps it relative to its own clock.
 	for _, p := range part.Pending {
-		addObject(c, PendingEntries, never, fields{names: [3]string{part.Key, p.Group, p.Consumer}, numbers: [5]int64{p.ID, p.Count}})
+		c.addObject(PendingEntries, never, fields{names: [3]string{part.Key, p.Group, p.Consumer}, numbers: [5]int64{p.ID, p.Count}})
 	}
 }
 
