@@ -9,7 +9,7 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// getOps returns the body of a path of a node's ops listener, whatever its status.
+// getOps returns the body of a path of a node's ops listener. A status other than 200 is an error.
 func (r *run) getOps(ctx context.Context, n *Node, path string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Ops+path, nil)
 	if err != nil {
@@ -22,6 +22,9 @@ func (r *run) getOps(ctx context.Context, n *Node, path string) (string, error) 
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%s of %s answers %s: %s", path, n.Name, resp.Status, body)
+	}
 	return string(body), err
 }
 

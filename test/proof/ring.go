@@ -96,7 +96,7 @@ func (r *run) readRing(ctx context.Context, n *Node) (state ringState, err error
 		_, rest, _ := strings.Cut(metrics, "\n"+name+" ")
 		line, _, _ := strings.Cut(rest, "\n")
 		if *value, err = strconv.Atoi(line); err != nil {
-			return state, fmt.Errorf("read %s of %s, whose status is %s: %w", name, n.Name, resp.Status, err)
+			return state, fmt.Errorf("read %s of %s: %w", name, n.Name, err)
 		}
 	}
 	return state, nil
