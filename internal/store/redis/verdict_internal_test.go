@@ -42,6 +42,7 @@ func (c *situation) isConfirmedByOne() { c.confirmed = confirmations{"new/", "ol
 func (c *situation) hasWaited() {
 	c.waits[c.server.id()] = serverWait{2 * confirmationWait, time.Now()}
 }
+
 func (c *situation) isInOwnTerm() {
 	c.redis.term.Store(newTermScripts(term{servers: serverIDs{"new/"}}))
 }
