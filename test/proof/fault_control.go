@@ -15,7 +15,7 @@ import (
 )
 
 // EnableFaultInjection enables fault injection inside the nodes of t. It must be called before t is
-// started, and the binary must be built with the tag "proof" (CONTRIBUTING.md, "Breaking a node
+// started, and the binary must be built with the tag "proof" (test/README.md, "Breaking a node
 // from inside"). The control sockets are created in dir, so its path must be short. If losesPower
 // is set, a killed node loses all data that it has not synced.
 func (t *Topology) EnableFaultInjection(dir string, losesPower bool) {
