@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -26,6 +27,9 @@ type page struct {
 	want, got atomic.Int64 // numbers of messages
 	last      atomic.Int64 // the offset of the newest message
 	connects  atomic.Int64
+
+	hasQueuedReceipt atomic.Bool
+	receiptTurn      sync.Mutex // held during a receipt and the pause after it
 }
 
 const (
@@ -134,7 +138,24 @@ func (p *page) onMessage(m publication) {
 	if p.last.Swap(m.Offset) >= m.Offset || p.hasAllMessages() {
 		p.rig.fail(fmt.Errorf("the message %s of %s is repeated or out of order", formatID(m.Offset), p.key))
 	}
+	if n := p.socket.Load().notice; n != nil && n.Key == p.key {
+		p.queueReceipt(n.Device)
+	}
 	p.got.Add(1)
+}
+
+// queueReceipt acknowledges the newest message, but at most once a second.
+func (p *page) queueReceipt(device string) {
+	if p.hasQueuedReceipt.Swap(true) {
+		return
+	}
+	go func() {
+		p.receiptTurn.Lock()
+		defer p.receiptTurn.Unlock()
+		p.hasQueuedReceipt.Store(false)
+		p.call("ack", fmt.Sprintf(`"device":%q,"id":%d,"auto":true`, device, p.last.Load()))
+		sleep(p.ctx, time.Second)
+	}()
 }
 
 func (p *page) queueLoad(query string) {
