@@ -249,12 +249,14 @@ case ${1:-tests} in
 examples | lint | tests) modules examples "the libraries of the examples" ;;
 esac
 case ${1:-tests} in
-lint | tests) sh "$(dirname "$0")/../sdk/python/tasks.sh" deps ;;
+lint | tests)
+	modules tools/js "Prettier, ESLint, the generator of types and the checks of npm packages"
+	sh "$(dirname "$0")/../sdk/python/tasks.sh" deps
+	;;
 esac
 case ${1:-tests} in
 metro) modules test/clients/metro "React Native and Metro" ;;
 site) modules tools/site "VitePress" ;;
-lint) modules tools/js "Prettier, ESLint, TypeScript and the checks of npm packages" ;;
 tests)
 	modules test/clients/node "ioredis, node-redis and other libraries for backends"
 	modules test/clients/centrifuge "centrifuge-js"

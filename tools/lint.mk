@@ -50,13 +50,13 @@ lint-deps:
 	@sh tools/deps.sh lint
 
 lint-site: docs
-	tools/js/node_modules/.bin/tsc --project tools/site
+	sdk/js/node_modules/.bin/tsc --project tools/site
 
 # The pattern matches a temporary file of the website's build.
 lint-js: lint-deps
 	tools/js/node_modules/.bin/prettier --check sdk/js examples
 	tools/js/node_modules/.bin/eslint --config tools/js/eslint.config.js --ignore-pattern '**/*.timestamp-*' .
-	tools/js/node_modules/.bin/tsc --project examples
+	sdk/js/node_modules/.bin/tsc --project examples
 
 lint-package: lint-deps
 	tools/js/node_modules/.bin/publint --strict sdk/js

@@ -2,7 +2,7 @@
 // This script prints the conditions of the JavaScript files in its arguments, as JSON. It chooses
 // them as conditions.go does for Go. The offsets count bytes.
 import { readFileSync } from "node:fs";
-import ts from "../../sdk/js/node_modules/typescript/lib/typescript.js";
+import ts from "../../tools/js/node_modules/typescript/lib/typescript.js";
 
 /**
  * Returns the node without the parentheses around it.

@@ -97,7 +97,7 @@ func TestOnlySuitesThatCanReachAConditionRun(t *testing.T) {
 
 func TestElementWithoutAllItsConditionsIsStillJavaScript(t *testing.T) {
 	node := testenv.Program(t, "node")
-	testenv.File(t, "the dependencies of sdk/js", "../../sdk/js/node_modules/typescript")
+	testenv.File(t, "the dependencies of tools/js", "../../tools/js/node_modules/typescript")
 	t.Chdir("../..")
 	all, err := findElementConditions(t.Context())
 	if err != nil || len(all) < 100 {
