@@ -65,6 +65,7 @@ func TestUnusualKeysAreAccepted(t *testing.T) {
 	t.Parallel()
 	ec := newECDSA()
 	for content, want := range map[string]int{
+		toPEM("CERTIFICATE", newCertificate("a", ec, "ca", ec)) + publicPEM(ec): 2,
 		`{"keys":[]}`:                       0,
 		ecJWK(ec, `,"key_ops":["sign"]`):    1,
 		ecJWK(ec, `,"x5c":["not base64!"]`): 1,

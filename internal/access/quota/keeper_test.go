@@ -66,6 +66,7 @@ func TestSampleEndsWhenItsObjectHasGoneOrNeverArrives(t *testing.T) {
 		"it has not arrived yet":   {stream, time.Second, []fixedStore{missing, missing}, 1},
 		"it never arrives":         {stream, writeDelay, []fixedStore{missing}, 0},
 		"it has gone":              {stream, time.Second, []fixedStore{present, missing}, 0},
+		"it has expired":           {Object{bytes: 1, place: place{Form: formTimed, Expires: time.Unix(1, 0)}}, time.Second, []fixedStore{present}, 0},
 		"the store fails":          {stream, writeDelay, []fixedStore{failing}, 1},
 		"entries are acknowledged": {entries, time.Second, []fixedStore{missing}, 0},
 		"a message arrives late":   {msg, writeDelay * 2 / 3, []fixedStore{emptied, refilled}, 1},

@@ -96,7 +96,7 @@ func (l *Limiter) fitsShareLocked(owner Owner, kind Kind, n int64, limits Limits
 	}
 
 	// What the owner has just stored through this node, it may also have stored through each other
-	// node, which this node does not know yet. A few samples do not count, because they may be chance.
+	// node, which this node does not know yet. A few samples may be chance, and do not count.
 	unknown := max(held.recent-l.minShare()/2, 0) * l.others.Load()
 	return held.total+unknown+n <= l.shareLocked(limits)
 }
