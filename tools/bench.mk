@@ -41,6 +41,7 @@ bench-release: build bin/gopush-bench bin/gopush-release bin/peers ## Compare th
 bench-width: deps-ci ## Time every command, route and Redis command and the SDKs' main calls beside a floor, and list the worst ratios (about 2 minutes); ONLY=REGEXP selects calls
 	TESTENV=release $(GO) test -count=1 -v ./bench/width -run TestWidth -only '$(value ONLY)'
 
+bench-sizes: RUNS = 3
 bench-sizes: deps-ci ## Send messages of 2, 16 and 500 kB through each protocol beside Redis, RUNS times each, and list the worst ratios (about 10 minutes); ONLY=REGEXP selects rows
 	TESTENV=release $(GO) -C bench/width test -count=1 -timeout 0 -run TestSizes -rounds $(RUNS) -only '$(value ONLY)'
 
