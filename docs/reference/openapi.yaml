@@ -911,7 +911,7 @@ paths:
       parameters:
         - name: minutes
           in: query
-          description: The length of the period, from 1 to 1,440
+          description: The length of the period, from 1 to 1,440. The default is 15.
           schema: {type: integer}
       responses:
         "200":
@@ -944,7 +944,9 @@ paths:
       parameters:
         - name: id
           in: query
-          description: Only the connection with this ID, which is then listed with all its keys
+          description: >-
+            Only the connection with this ID, which is then listed with all its keys. You cannot
+            combine it with node.
           schema: {type: string}
         - name: key
           in: query
@@ -953,11 +955,12 @@ paths:
         - $ref: "#/components/parameters/onlyUser"
         - name: name
           in: query
-          description: Only connections whose user_name contains this text
+          description: Only connections whose user_name contains this text, ignoring case
           schema: {type: string}
         - name: address
           in: query
-          description: Only connections from this IP address or network
+          description: >-
+            Only connections from this IP address, with or without a port, or from this network
           schema: {type: string}
         - name: node
           in: query
@@ -965,7 +968,7 @@ paths:
           schema: {type: string}
         - name: speaks
           in: query
-          description: Only connections with this protocol
+          description: Only connections with this protocol, as in the field speaks of Connection
           schema: {type: string}
         - name: show
           in: query
@@ -973,6 +976,9 @@ paths:
           schema: {type: string, enum: [slow]}
         - name: sort
           in: query
+          description: >-
+            With pending, the most queued bytes come first, and with connected, the newest
+            connections.
           schema: {type: string, enum: [pending, connected]}
         - $ref: "#/components/parameters/limit"
         - $ref: "#/components/parameters/after"
@@ -2555,12 +2561,13 @@ components:
           description: The consumer group that has missed the events
           type: string
 
-    # docs/operate/console.md explains the members of the following schemas.
     Rights:
       type: object
       required: [rights]
       properties:
-        name: {type: string}
+        name:
+          description: The name of the API key
+          type: string
         rights:
           description: Any of read, push and admin
           type: array
@@ -2569,142 +2576,374 @@ components:
       type: object
       required: [time, state, problems, nodes, needs, missing]
       properties:
-        time: {type: string, format: date-time}
-        state: {type: string}
-        problems: {type: array, items: {$ref: "#/components/schemas/Problem"}}
-        nodes: {type: array, items: {$ref: "#/components/schemas/NodeStatus"}}
-        needs: {type: array, items: {$ref: "#/components/schemas/Dependency"}}
+        time:
+          description: When the report was made
+          type: string
+          format: date-time
+        state:
+          description: >-
+            working, or failing while there is a critical problem. A node that is down makes the
+            state failing only until other nodes have taken over its keys.
+          type: string
+        problems:
+          description: The current problems, the most important first
+          type: array
+          items: {$ref: "#/components/schemas/Problem"}
+        nodes:
+          description: The nodes, sorted by name
+          type: array
+          items: {$ref: "#/components/schemas/NodeStatus"}
+        needs:
+          description: The state of the store, and of a cluster's registry
+          type: array
+          items: {$ref: "#/components/schemas/Dependency"}
         space: {$ref: "#/components/schemas/Space"}
         missing: {$ref: "#/components/schemas/Missing"}
     Problem:
       type: object
       required: [code, level, node, since, text, do]
       properties:
-        code: {type: string}
-        level: {type: string}
-        node: {type: string}
-        since: {type: string, format: date-time}
-        text: {type: string}
-        do: {type: string}
+        code:
+          description: The kind of problem, such as disk_nearly_full
+          type: string
+        level:
+          description: critical, warning or note
+          type: string
+        node:
+          description: The affected node. It is empty if the problem affects all nodes.
+          type: string
+        since:
+          description: When the problem began
+          type: string
+          format: date-time
+        text:
+          description: The problem and its consequences
+          type: string
+        do:
+          description: What the operator should do
+          type: string
     NodeStatus:
       type: object
       required: [name, address, state, version, started, connections, pushes, deliveries, p50_ms,
         p99_ms, queued_bytes, queued_max_bytes, cpu, memory_bytes, share]
       properties:
-        name: {type: string}
-        address: {type: string}
-        state: {type: string}
-        version: {type: string}
-        started: {type: string, format: date-time}
-        connections: {type: integer, format: int64}
-        pushes: {type: number, format: double}
-        deliveries: {type: number, format: double}
-        p50_ms: {type: number, format: double, nullable: true}
-        p99_ms: {type: number, format: double, nullable: true}
-        queued_bytes: {type: integer, format: int64}
-        queued_max_bytes: {type: integer, format: int64}
-        cpu: {type: number, format: double}
-        memory_bytes: {type: integer, format: int64}
-        share: {type: number, format: double}
+        name:
+          description: The name of the node
+          type: string
+        address:
+          description: The address of its admin listener
+          type: string
+        state:
+          description: serving, draining, drained or not_ready
+          type: string
+        version:
+          description: Its version of gopush
+          type: string
+        started:
+          description: When its process started
+          type: string
+          format: date-time
+        connections:
+          description: >-
+            The number of client connections. Unlike the metric gopush_connections, it excludes
+            links between nodes and open consoles.
+          type: integer
+          format: int64
+        pushes:
+          description: Pushes per second
+          type: number
+          format: double
+        deliveries:
+          description: Deliveries to subscribers per second
+          type: number
+          format: double
+        p50_ms:
+          description: >-
+            The median of the time from a push until the message is written to the subscribers'
+            sockets. It is null if nothing was delivered.
+          type: number
+          format: double
+          nullable: true
+        p99_ms:
+          description: The 99th percentile of that time
+          type: number
+          format: double
+          nullable: true
+        queued_bytes:
+          description: >-
+            The memory that counts against max_memory_bytes, such as the queues of clients
+          type: integer
+          format: int64
+        queued_max_bytes:
+          description: The setting max_memory_bytes
+          type: integer
+          format: int64
+        cpu:
+          description: The number of processor cores that the node is using
+          type: number
+          format: double
+        memory_bytes:
+          description: The memory of the process
+          type: integer
+          format: int64
+        share:
+          description: The fraction of all keys that the node owns, from 0 to 1
+          type: number
+          format: double
     Dependency:
       type: object
       required: [name, state, text]
       properties:
-        name: {type: string}
-        state: {type: string}
-        text: {type: string}
+        name:
+          description: A disk or a server that the nodes depend on, such as disk, Redis or etcd
+          type: string
+        state:
+          description: working or failing
+          type: string
+        text:
+          description: The details, or the error
+          type: string
     Space:
+      description: >-
+        An estimate of the data that clients have put into the store. It does not count the messages
+        that backends push.
       type: object
       required: [capacity_bytes, free_bytes, client_bytes, share_bytes, clients, keys]
       properties:
-        capacity_bytes: {type: integer, format: int64}
-        free_bytes: {type: integer, format: int64}
-        client_bytes: {type: integer, format: int64}
-        share_bytes: {type: integer, format: int64}
-        clients: {type: array, items: {$ref: "#/components/schemas/ClientSpace"}}
-        keys: {type: array, items: {$ref: "#/components/schemas/KeySpace"}}
+        capacity_bytes:
+          description: The size of the store. It is 0 with PostgreSQL.
+          type: integer
+          format: int64
+        free_bytes:
+          description: The free space in the store. It is 0 with PostgreSQL.
+          type: integer
+          format: int64
+        client_bytes:
+          description: How much all clients together have stored
+          type: integer
+          format: int64
+        share_bytes:
+          description: How much one client may store. With 0, there is no limit.
+          type: integer
+          format: int64
+        clients:
+          description: The clients with the most data, the largest first
+          type: array
+          items: {$ref: "#/components/schemas/ClientSpace"}
+        keys:
+          description: The keys with the most data of clients
+          type: array
+          items: {$ref: "#/components/schemas/KeySpace"}
     ClientSpace:
+      description: A client, which is identified by its user, token or address
       type: object
       required: [bytes, kinds, at_limit]
       properties:
-        user: {type: string}
-        token: {type: string}
-        address: {type: string}
-        bytes: {type: integer, format: int64}
-        kinds: {type: object, additionalProperties: {type: integer, format: int64}}
-        at_limit: {type: boolean}
+        user:
+          description: The client's user
+          type: string
+        token:
+          description: Identifies the token of a client without a user, and does not reveal it
+          type: string
+        address:
+          description: The client's IP address
+          type: string
+        bytes:
+          description: How much the client has stored
+          type: integer
+          format: int64
+        kinds:
+          description: >-
+            The bytes for each kind of data: messages, deadlines, claims, groups, positions,
+            webpush, last_seen and events
+          type: object
+          additionalProperties: {type: integer, format: int64}
+        at_limit:
+          description: >-
+            True if the client has used four fifths of its share, or if the node has refused to
+            store its data in the last minute
+          type: boolean
     KeySpace:
       type: object
       required: [key, bytes]
       properties:
-        key: {type: string}
-        bytes: {type: integer, format: int64}
+        key:
+          description: The name of the key
+          type: string
+        bytes:
+          description: How much clients have stored in the key
+          type: integer
+          format: int64
     Series:
+      description: One value for each step. A value is null if there is no data for that time.
       type: array
       items: {type: number, format: double, nullable: true}
     Charts:
+      description: >-
+        The history of the NodeStatus fields with the same names. Counts are summed over all nodes,
+        while latencies are those of the slowest node.
       type: object
       required: [from, step, pushes, deliveries, connections, p50_ms, p99_ms, closed, missing]
       properties:
-        from: {type: string, format: date-time}
-        step: {type: integer}
+        from:
+          description: The start of the first step
+          type: string
+          format: date-time
+        step:
+          description: >-
+            The seconds that each value covers. For periods longer than an hour, it is 60.
+          type: integer
         pushes: {$ref: "#/components/schemas/Series"}
         deliveries: {$ref: "#/components/schemas/Series"}
         connections: {$ref: "#/components/schemas/Series"}
         p50_ms: {$ref: "#/components/schemas/Series"}
         p99_ms: {$ref: "#/components/schemas/Series"}
-        closed: {type: object, additionalProperties: {type: integer, format: int64}}
+        closed:
+          description: >-
+            The number of connections that ended, by reason. docs/reference/protocol.md lists the
+            reasons. It can include connections that ended up to 5 minutes before the period, or up
+            to an hour before a period that is longer than an hour.
+          type: object
+          additionalProperties: {type: integer, format: int64}
         missing: {$ref: "#/components/schemas/Missing"}
     ConnectionPage:
       type: object
       required: [connections, missing]
       properties:
-        connections: {type: array, items: {$ref: "#/components/schemas/Connection"}}
+        connections:
+          description: The open connections that match the parameters
+          type: array
+          items: {$ref: "#/components/schemas/Connection"}
         next: {$ref: "#/components/schemas/Next"}
         missing: {$ref: "#/components/schemas/Missing"}
     Connection:
+      description: >-
+        An open connection. sent_up_to is the ID of the newest message that the node has written to
+        it, and is absent if there is none. If the connection subscribes to several keys and has
+        messages waiting in its queue, that value is not exact: newer messages may already have been
+        written.
       type: object
       required: [id, node, user, client, address, tls, connected, keys, subscriptions, queued_bytes,
         queued_messages]
       properties:
-        id: {type: string}
-        node: {type: string}
-        user: {type: string}
-        user_name: {type: string}
-        client: {type: string}
-        address: {type: string}
-        speaks: {type: string}
-        tls: {type: boolean}
-        connected: {type: string, format: date-time}
-        keys: {type: array, items: {type: string}}
-        subscriptions: {type: integer}
-        queued_bytes: {type: integer, format: int64}
-        queued_max_bytes: {type: integer, format: int64}
-        queued_messages: {type: integer}
+        id:
+          description: The ID with which an operator selects or closes the connection
+          type: string
+        node:
+          description: The node that holds the connection
+          type: string
+        user:
+          description: The user. It is empty for an anonymous client.
+          type: string
+        user_name:
+          description: The field name in the claim info of the client's token
+          type: string
+        client:
+          description: >-
+            The connection's public ID. Other clients see it in presence data, and as the sender of
+            the messages that the connection publishes.
+          type: string
+        address:
+          description: The client's address, as IP:PORT
+          type: string
+        speaks:
+          description: >-
+            The protocol: tcp, websocket, redis, centrifuge, pusher, stream (Server-Sent Events and
+            JSON lines), live (the element gopush-live) or http. It is absent until the node has
+            detected the protocol.
+          type: string
+        tls:
+          description: True if the connection uses TLS
+          type: boolean
+        connected:
+          description: When the client connected
+          type: string
+          format: date-time
+        keys:
+          description: >-
+            At most three of the connection's keys, unless you select the connection by its id
+          type: array
+          items: {type: string}
+        subscriptions:
+          description: The number of all its subscriptions
+          type: integer
+        queued_bytes:
+          description: The bytes that wait to be sent to the client
+          type: integer
+          format: int64
+        queued_max_bytes:
+          description: The setting max_pending_bytes of the connection's node
+          type: integer
+          format: int64
+        queued_messages:
+          description: The messages that wait to be sent to the client
+          type: integer
         sent_up_to: {$ref: "#/components/schemas/MessageID"}
     PastConnections:
       type: object
       required: [connections, since, missing]
       properties:
-        connections: {type: array, items: {$ref: "#/components/schemas/PastConnection"}}
-        more: {type: boolean}
-        members: {type: array, items: {type: string}}
-        num_members: {type: integer}
-        since: {type: string, format: date-time}
+        connections:
+          description: The open, closed and refused connections of the key
+          type: array
+          items: {$ref: "#/components/schemas/PastConnection"}
+        more:
+          description: True if older connections were left out because of limit
+          type: boolean
+        members:
+          description: The users of a Pusher presence channel, up to limit
+          type: array
+          items: {type: string}
+        num_members:
+          description: The number of all users of that channel
+          type: integer
+        since:
+          description: Connections that ended before this time are not recorded.
+          type: string
+          format: date-time
         missing: {$ref: "#/components/schemas/Missing"}
     PastConnection:
+      description: >-
+        A connection of a key. The client resumed after the message resumed_after, and the node has
+        sent it the messages up to sent_up_to. It has certainly received those up to
+        acknowledged_up_to, and its app has sent receipts up to confirmed_up_to.
       type: object
       required: [node, user, address, speaks, connected, ended]
       properties:
-        node: {type: string}
-        user: {type: string}
-        device: {type: string}
-        address: {type: string}
-        speaks: {type: string}
-        connected: {type: string, format: date-time}
-        ended: {type: string, format: date-time, nullable: true}
-        reason: {type: string}
-        refused: {type: integer}
+        node:
+          description: The node of the connection
+          type: string
+        user:
+          description: >-
+            The user. It is empty if the client is anonymous, or was refused before its user was
+            known.
+          type: string
+        device:
+          description: The name of the device
+          type: string
+        address:
+          description: The client's address
+          type: string
+        speaks:
+          description: The protocol, as in Connection
+          type: string
+        connected:
+          description: When the client connected
+          type: string
+          format: date-time
+        ended:
+          description: When the connection ended. It is null while the connection is open.
+          type: string
+          format: date-time
+          nullable: true
+        reason:
+          description: Why the connection ended or was refused
+          type: string
+        refused:
+          description: >-
+            The number of refused attempts to subscribe. Repeated attempts within a minute share one
+            entry.
+          type: integer
         resumed_after: {$ref: "#/components/schemas/MessageID"}
         sent_up_to: {$ref: "#/components/schemas/MessageID"}
         acknowledged_up_to: {$ref: "#/components/schemas/MessageID"}
@@ -2713,225 +2952,574 @@ components:
       type: object
       required: [keys, missing]
       properties:
-        keys: {type: array, items: {$ref: "#/components/schemas/KeyActivity"}}
+        keys:
+          description: The keys that have stored data or subscribers
+          type: array
+          items: {$ref: "#/components/schemas/KeyActivity"}
         next: {$ref: "#/components/schemas/Next"}
         missing: {$ref: "#/components/schemas/Missing"}
     KeyActivity:
+      description: >-
+        A key. last is the ID of the newest message that it has stored, even if that message has
+        expired or was deleted.
       type: object
       required: [key, subscribers, stored, pushes]
       properties:
-        key: {type: string}
-        subscribers: {type: integer}
-        stored: {type: integer}
-        pushes: {type: number, format: double}
+        key:
+          description: The name of the key
+          type: string
+        subscribers:
+          description: The number of its subscribers on all nodes
+          type: integer
+        stored:
+          description: The number of its stored messages
+          type: integer
+        pushes:
+          description: >-
+            Pushes per second, averaged over about 20 seconds. It is 0 unless the key is among the
+            busiest of its node.
+          type: number
+          format: double
         last: {$ref: "#/components/schemas/MessageID"}
     GroupPage:
       type: object
       required: [groups]
       properties:
-        groups: {type: array, items: {$ref: "#/components/schemas/ConsumerGroup"}}
+        groups:
+          description: The key's Redis consumer groups
+          type: array
+          items: {$ref: "#/components/schemas/ConsumerGroup"}
         next: {$ref: "#/components/schemas/Next"}
     ConsumerGroup:
+      description: A consumer group. read_up_to is the ID of the last message that it has read.
       type: object
       required: [name, waiting, pending, consumers]
       properties:
-        name: {type: string}
-        user: {type: string}
+        name:
+          description: The name of the group
+          type: string
+        user:
+          description: The user to whom the group belongs. It is absent for a shared group.
+          type: string
         read_up_to: {$ref: "#/components/schemas/MessageID"}
-        waiting: {type: integer}
-        pending: {type: integer}
-        consumers: {type: integer}
-        seen: {type: string, format: date-time}
+        waiting:
+          description: >-
+            The number of messages that the group has not read yet, or -1 if that is unknown
+          type: integer
+        pending:
+          description: The number of messages that the group has read but not acknowledged
+          type: integer
+        consumers:
+          description: The number of its consumers
+          type: integer
+        seen:
+          description: When one of its consumers last read
+          type: string
+          format: date-time
     Why:
       description: An Explanation if the request has an id, and otherwise Outcomes
       oneOf:
         - $ref: "#/components/schemas/Explanation"
         - $ref: "#/components/schemas/Outcomes"
     Explanation:
+      description: >-
+        What became of one message. The fields about receipts and notifications appear if the key's
+        clients send receipts, or the message has wake_after.
       type: object
       required: [key, id, outcome, text, events, missing]
       properties:
-        key: {type: string}
+        key:
+          description: The key of the message
+          type: string
         id: {$ref: "#/components/schemas/MessageID"}
-        time: {type: string, format: date-time}
-        outcome: {type: string}
-        text: {type: string}
-        do: {type: string}
-        events: {type: array, items: {$ref: "#/components/schemas/Step"}}
-        similar: {type: array, items: {type: string}}
-        receipt: {type: string}
-        receipts: {type: array, items: {$ref: "#/components/schemas/ReceiptState"}}
-        more_receipts: {type: boolean}
-        notifications: {type: array, items: {$ref: "#/components/schemas/Notification"}}
-        more_notifications: {type: boolean}
+        time:
+          description: >-
+            The time of the push. For up to ten seconds after a restart, the time in a new ID is
+            ahead of the clock, and for longer after several restarts in a row. The node corrects
+            that for a stored message with the default lifetime of its key. For other messages, the
+            report says how much earlier the push may have been. Both last until the node restarts
+            or takes over keys again.
+          type: string
+          format: date-time
+        outcome:
+          description: >-
+            What became of the message: delivered, late, signal, unconfirmed, waiting, gone,
+            not_stored, never_pushed or unknown. These values do not change, and docs/operate/why.md
+            explains them.
+          type: string
+        text:
+          description: The explanation. It is meant for people, and its wording may change.
+          type: string
+        do:
+          description: What to do. It is meant for people, and its wording may change.
+          type: string
+        events:
+          description: What happened to the message and to the key's connections, oldest first
+          type: array
+          items: {$ref: "#/components/schemas/Step"}
+        similar:
+          description: Keys with similar names, in case the key is mistyped
+          type: array
+          items: {type: string}
+        receipt:
+          description: >-
+            The state that all recipients have reached: sent, acknowledged or read. It is absent
+            unless the node knows that it has sent the message to every recipient.
+          type: string
+        receipts:
+          description: >-
+            The state for each user and device, beginning with the users who lack the message
+          type: array
+          items: {$ref: "#/components/schemas/ReceiptState"}
+        more_receipts:
+          description: >-
+            True if receipts were left out. The totals in text still include their recipients.
+          type: boolean
+        notifications:
+          description: >-
+            The notifications that the message has caused. Those to browsers and phones appear only
+            after the node's first attempt to send them.
+          type: array
+          items: {$ref: "#/components/schemas/Notification"}
+        more_notifications:
+          description: True if notifications were left out
+          type: boolean
         missing: {$ref: "#/components/schemas/Missing"}
     Outcomes:
+      description: What became of each message of a key
       type: object
       required: [key, messages, missing]
       properties:
-        key: {type: string}
-        messages: {type: array, items: {$ref: "#/components/schemas/Outcome"}}
-        more: {type: boolean}
-        gone: {type: array, items: {$ref: "#/components/schemas/Outcome"}}
-        note: {type: string}
-        unused: {type: boolean}
-        stream: {type: string}
-        refusals: {type: array, items: {$ref: "#/components/schemas/Step"}}
-        scheduled: {type: array, items: {$ref: "#/components/schemas/Step"}}
-        more_scheduled: {type: boolean}
-        cancelled: {type: array, items: {$ref: "#/components/schemas/Step"}}
+        key:
+          description: The name of the key
+          type: string
+        messages:
+          description: The stored messages
+          type: array
+          items: {$ref: "#/components/schemas/Outcome"}
+        more:
+          description: >-
+            True if there are older messages. To get them, pass the last ID in messages as before.
+          type: boolean
+        gone:
+          description: Like messages, for messages that have expired or were deleted
+          type: array
+          items: {$ref: "#/components/schemas/Outcome"}
+        note:
+          description: >-
+            A sentence that explains that the key's namespace stores no messages, or that the key is
+            a stream
+          type: string
+        unused:
+          description: True if the key has never had a stored message or a known subscriber
+          type: boolean
+        stream:
+          description: "The state of a stream: open, finished, stopped, abandoned, lost or gone"
+          type: string
+        refusals:
+          description: >-
+            Refused attempts to subscribe. They are listed only if the key has no stored messages.
+          type: array
+          items: {$ref: "#/components/schemas/Step"}
+        scheduled:
+          description: The key's scheduled pushes that are still waiting
+          type: array
+          items: {$ref: "#/components/schemas/Step"}
+        more_scheduled:
+          description: True if scheduled pushes were left out
+          type: boolean
+        cancelled:
+          description: >-
+            The latest scheduled pushes that were cancelled, with the times at which they were due
+          type: array
+          items: {$ref: "#/components/schemas/Step"}
         missing: {$ref: "#/components/schemas/Missing"}
     Outcome:
       type: object
       required: [id, outcome, text]
       properties:
         id: {$ref: "#/components/schemas/MessageID"}
-        time: {type: string, format: date-time}
-        outcome: {type: string}
-        receipt: {type: string}
-        text: {type: string}
+        time:
+          description: The time of the push, as in Explanation
+          type: string
+          format: date-time
+        outcome:
+          description: What became of the message, as in Explanation
+          type: string
+        receipt:
+          description: The state that all recipients have reached, as in Explanation
+          type: string
+        text:
+          description: The explanation. It is meant for people, and its wording may change.
+          type: string
     Step:
       type: object
       required: [time, text]
       properties:
-        time: {type: string, format: date-time}
-        node: {type: string}
-        text: {type: string}
+        time:
+          description: When it happened, or when a scheduled push is due
+          type: string
+          format: date-time
+        node:
+          description: The node on which it happened
+          type: string
+        text:
+          description: What happened
+          type: string
     ReceiptState:
       type: object
       required: [state]
       properties:
-        user: {type: string}
-        token: {type: string}
-        device: {type: string}
-        state: {type: string}
-        time: {type: string, format: date-time}
+        user:
+          description: The user
+          type: string
+        token:
+          description: Identifies the token of a client without a user, and does not reveal it
+          type: string
+        device:
+          description: >-
+            The name of the device. Without it, the entry has the best state among all of the user's
+            devices and tabs.
+          type: string
+        state:
+          description: >-
+            read, acknowledged, sent, waiting, missed or unknown. docs/operate/why.md explains them.
+          type: string
+        time:
+          description: The time of the client's latest receipt, which may be for a later message
+          type: string
+          format: date-time
     Notification:
+      description: >-
+        A notification. It can cover several messages, so its message can differ from the ID that
+        you asked about. While it is due, message and via are absent.
       type: object
       required: [state, time]
       properties:
-        state: {type: string}
-        via: {type: string}
-        receiver: {type: string}
-        users: {type: array, items: {type: string}}
+        state:
+          description: due, queued, accepted, failed or stored. docs/operate/why.md explains them.
+          type: string
+        via:
+          description: "How the notification is sent: webhook, events, webpush or phone"
+          type: string
+        receiver:
+          description: The host of the push service, or the name of the app
+          type: string
+        users:
+          description: The users to be notified
+          type: array
+          items: {type: string}
         message: {$ref: "#/components/schemas/MessageID"}
-        time: {type: string, format: date-time}
-        status: {type: integer}
-        error: {type: string}
+        time:
+          description: >-
+            The deadline while the notification is due. Later it is the time of the latest attempt
+            or, if that is not known, the time at which the node handled the deadline.
+          type: string
+          format: date-time
+        status:
+          description: The HTTP status of the receiver's response
+          type: integer
+        error:
+          description: Why the latest attempt has failed
+          type: string
     UserNotifications:
       type: object
       required: [user, keys, notifications, scheduled, cancelled]
       properties:
-        user: {type: string}
-        banned: {type: string, format: date-time}
-        erased: {type: string, format: date-time}
-        keys: {type: array, items: {$ref: "#/components/schemas/UserKey"}}
-        notifications: {type: array, items: {$ref: "#/components/schemas/UserNotification"}}
-        scheduled: {type: array, items: {$ref: "#/components/schemas/UserNotification"}}
-        cancelled: {type: array, items: {$ref: "#/components/schemas/UserNotification"}}
-        more: {type: boolean}
+        user:
+          description: The ID of the user
+          type: string
+        banned:
+          description: >-
+            When the user's tokens were revoked. It is absent if the user is not banned, or has
+            signed in since.
+          type: string
+          format: date-time
+        erased:
+          description: >-
+            When the last erasure of the user's data began. It also deletes the information in
+            sight.
+          type: string
+          format: date-time
+        keys:
+          description: The inboxes that the report covers
+          type: array
+          items: {$ref: "#/components/schemas/UserKey"}
+        notifications:
+          description: The recent messages, newest first
+          type: array
+          items: {$ref: "#/components/schemas/UserNotification"}
+        scheduled:
+          description: The scheduled pushes, earliest first
+          type: array
+          items: {$ref: "#/components/schemas/UserNotification"}
+        cancelled:
+          description: The cancelled pushes, by the time at which they were due, latest first
+          type: array
+          items: {$ref: "#/components/schemas/UserNotification"}
+        more:
+          description: True if a list is incomplete
+          type: boolean
     UserKey:
       type: object
       required: [key]
       properties:
-        key: {type: string}
-        muted_until: {type: string, format: date-time}
+        key:
+          description: The key of the inbox
+          type: string
+        muted_until:
+          description: >-
+            Until when the user has muted the key. It is in the year 9999 if the mute has no end.
+          type: string
+          format: date-time
     UserNotification:
+      description: >-
+        A message, or a push that is scheduled or was cancelled. Only a message has id, outcome,
+        sight and state.
       type: object
       required: [key, time, text]
       properties:
-        key: {type: string}
+        key:
+          description: The key of the inbox
+          type: string
         id: {$ref: "#/components/schemas/MessageID"}
-        time: {type: string, format: date-time}
-        name: {type: string}
-        title: {type: string}
-        outcome: {type: string}
-        sight: {type: string, description: "How far the user has got with the message, such as unseen or read."}
-        state: {type: string, description: "What has become of its notification, such as sent or muted."}
-        text: {type: string}
-        do: {type: string}
+        time:
+          description: The time of the push, or the time for which it was scheduled
+          type: string
+          format: date-time
+        name:
+          description: The push's parameter replace
+          type: string
+        title:
+          description: The title of the message, if the request has titles=true
+          type: string
+        outcome:
+          description: The same as in Explanation, for this user
+          type: string
+        sight:
+          description: >-
+            Whether the user has looked at the message: unseen, delivered, seen, read, archived or
+            unknown
+          type: string
+        state:
+          description: >-
+            What became of its notification, such as sent or muted. docs/operate/why.md lists the
+            values.
+          type: string
+        text:
+          description: The explanation. It is meant for people, and its wording may change.
+          type: string
+        do:
+          description: What to do. It is meant for people, and its wording may change.
+          type: string
     AuditPage:
       type: object
       required: [entries, missing]
       properties:
-        entries: {type: array, items: {$ref: "#/components/schemas/AuditEntry"}}
+        entries:
+          description: The actions, newest first
+          type: array
+          items: {$ref: "#/components/schemas/AuditEntry"}
         next: {$ref: "#/components/schemas/Next"}
         missing: {$ref: "#/components/schemas/Missing"}
     AuditEntry:
       type: object
       required: [id, time, node, by, action, result]
       properties:
-        id: {type: string}
-        time: {type: string, format: date-time}
-        node: {type: string}
-        by: {type: string}
-        address: {type: string}
-        action: {type: string}
-        keys: {type: array, items: {type: string}}
-        more_keys: {type: integer}
-        user: {type: string}
-        messages: {type: array, items: {type: string}}
-        reason: {type: string}
-        result: {nullable: true}
+        id:
+          description: The position of the entry in the list
+          type: string
+        time:
+          description: When the action was done
+          type: string
+          format: date-time
+        node:
+          description: The node that recorded the action
+          type: string
+        by:
+          description: The name of the API key that made the request
+          type: string
+        address:
+          description: The address from which the request came
+          type: string
+        action:
+          description: What was done, such as delete messages
+          type: string
+        keys:
+          description: Up to 20 of the affected keys
+          type: array
+          items: {type: string}
+        more_keys:
+          description: The number of further affected keys
+          type: integer
+        user:
+          description: The affected user
+          type: string
+        messages:
+          description: >-
+            Up to 20 IDs of the affected messages. It is absent if the action did not select
+            messages.
+          type: array
+          items: {type: string}
+        reason:
+          description: The request's parameter reason
+          type: string
+        result:
+          description: What the action did, such as the number of deleted messages
+          nullable: true
     Drain:
       type: object
       required: [node, phase, told, left, rate, seconds, connections]
       properties:
-        node: {type: string}
-        phase: {type: string}
-        told: {type: integer, format: int64}
-        left: {type: integer}
-        rate: {type: integer}
-        seconds: {type: number, format: double}
-        connections: {type: integer}
+        node:
+          description: The name of the node
+          type: string
+        phase:
+          description: >-
+            serving while the node is not draining, and then waiting, leaving, telling and drained.
+            docs/operate/console.md explains the phases.
+          type: string
+        told:
+          description: The number of subscribers that the node has disconnected
+          type: integer
+          format: int64
+        left:
+          description: The number of remaining subscribers
+          type: integer
+        rate:
+          description: How many subscribers the node disconnects per second
+          type: integer
+        seconds:
+          description: The time since the drain began
+          type: number
+          format: double
+        connections:
+          description: The number of all open connections, including those of backends
+          type: integer
     Cluster:
       type: object
       required: [self, relay, ring_changes, registry, nodes]
       properties:
-        self: {type: string}
-        relay: {type: boolean}
-        ring_changes: {type: integer, format: int64}
+        self:
+          description: The name of the responding node
+          type: string
+        relay:
+          description: True if that node serves subscribers of keys that it does not own
+          type: boolean
+        ring_changes:
+          description: >-
+            How often a node has joined, left or changed its weight since the responding node
+            started
+          type: integer
+          format: int64
         registry: {$ref: "#/components/schemas/Registry"}
-        nodes: {type: array, items: {$ref: "#/components/schemas/ClusterNode"}}
+        nodes:
+          description: The members of the cluster
+          type: array
+          items: {$ref: "#/components/schemas/ClusterNode"}
     Registry:
+      description: The service through which the nodes find each other
       type: object
       required: [kind, healthy]
       properties:
-        kind: {type: string}
-        healthy: {type: boolean}
-        error: {type: string}
+        kind:
+          description: store, static, zookeeper or etcd
+          type: string
+        healthy:
+          description: True while the registry is reachable
+          type: boolean
+        error:
+          description: Since when and why the registry is unreachable
+          type: string
     ClusterNode:
       description: The counts are absent if the node did not answer.
       type: object
       required: [name, weight, share, self, admin, tcp, ws]
       properties:
-        name: {type: string}
-        weight: {type: integer}
-        share: {type: number, format: double}
-        self: {type: boolean}
-        admin: {type: array, items: {type: string}}
-        tcp: {type: array, items: {type: string}}
-        ws: {type: array, items: {type: string}}
-        connections: {type: integer, format: int64}
-        subscriptions: {type: integer, format: int64}
-        keys: {type: integer, format: int64}
-        relays: {type: integer, format: int64}
+        name:
+          description: The name of the node
+          type: string
+        weight:
+          description: Its setting cluster.weight
+          type: integer
+        share:
+          description: The fraction of all keys that the node owns, from 0 to 1
+          type: number
+          format: double
+        self:
+          description: True for the responding node
+          type: boolean
+        admin:
+          description: The addresses for backends and other nodes, each as HOST:PORT
+          type: array
+          items: {type: string}
+        tcp:
+          description: The addresses for TCP clients
+          type: array
+          items: {type: string}
+        ws:
+          description: The addresses for WebSocket clients
+          type: array
+          items: {type: string}
+        connections:
+          description: The number of client connections
+          type: integer
+          format: int64
+        subscriptions:
+          description: The number of their subscriptions
+          type: integer
+          format: int64
+        keys:
+          description: How many keys have subscribers on the node
+          type: integer
+          format: int64
+        relays:
+          description: How many of those keys are owned by another node
+          type: integer
+          format: int64
         link: {$ref: "#/components/schemas/Link"}
     Link:
+      description: The connection from the responding node to another node
       type: object
       required: [up, follows, lag_seconds]
       properties:
-        up: {type: boolean}
-        error: {type: string}
-        follows: {type: integer, format: int64}
-        lag_seconds: {type: number, format: double}
+        up:
+          description: True while the link works
+          type: boolean
+        error:
+          description: Why the link is down
+          type: string
+        follows:
+          description: The number of keys whose messages arrive over the link
+          type: integer
+          format: int64
+        lag_seconds:
+          description: >-
+            The longest delay of a message in the last 10 seconds, or 0 if none has arrived
+          type: number
+          format: double
     Owner:
       type: object
       required: [key, node, self, admin, tcp, ws]
       properties:
-        key: {type: string}
-        node: {type: string}
-        self: {type: boolean}
-        admin: {type: array, items: {type: string}}
-        tcp: {type: array, items: {type: string}}
-        ws: {type: array, items: {type: string}}
+        key:
+          description: The name of the key
+          type: string
+        node:
+          description: The name of its owner
+          type: string
+        self:
+          description: True if the owner is the responding node
+          type: boolean
+        admin:
+          description: The addresses for backends and other nodes, each as HOST:PORT
+          type: array
+          items: {type: string}
+        tcp:
+          description: The addresses for TCP clients
+          type: array
+          items: {type: string}
+        ws:
+          description: The addresses for WebSocket clients
+          type: array
+          items: {type: string}

@@ -1588,150 +1588,284 @@ export interface components {
             group?: string;
         };
         Rights: {
+            /** @description The name of the API key */
             name?: string;
             /** @description Any of read, push and admin */
             rights: string[];
         };
         Status: {
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When the report was made
+             */
             time: string;
+            /** @description working, or failing while there is a critical problem. A node that is down makes the state failing only until other nodes have taken over its keys. */
             state: string;
+            /** @description The current problems, the most important first */
             problems: components["schemas"]["Problem"][];
+            /** @description The nodes, sorted by name */
             nodes: components["schemas"]["NodeStatus"][];
+            /** @description The state of the store, and of a cluster's registry */
             needs: components["schemas"]["Dependency"][];
             space?: components["schemas"]["Space"];
             missing: components["schemas"]["Missing"];
         };
         Problem: {
+            /** @description The kind of problem, such as disk_nearly_full */
             code: string;
+            /** @description critical, warning or note */
             level: string;
+            /** @description The affected node. It is empty if the problem affects all nodes. */
             node: string;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When the problem began
+             */
             since: string;
+            /** @description The problem and its consequences */
             text: string;
+            /** @description What the operator should do */
             do: string;
         };
         NodeStatus: {
+            /** @description The name of the node */
             name: string;
+            /** @description The address of its admin listener */
             address: string;
+            /** @description serving, draining, drained or not_ready */
             state: string;
+            /** @description Its version of gopush */
             version: string;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When its process started
+             */
             started: string;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The number of client connections. Unlike the metric gopush_connections, it excludes links between nodes and open consoles.
+             */
             connections: number;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description Pushes per second
+             */
             pushes: number;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description Deliveries to subscribers per second
+             */
             deliveries: number;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description The median of the time from a push until the message is written to the subscribers' sockets. It is null if nothing was delivered.
+             */
             p50_ms: number | null;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description The 99th percentile of that time
+             */
             p99_ms: number | null;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The memory that counts against max_memory_bytes, such as the queues of clients
+             */
             queued_bytes: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The setting max_memory_bytes
+             */
             queued_max_bytes: number;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description The number of processor cores that the node is using
+             */
             cpu: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The memory of the process
+             */
             memory_bytes: number;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description The fraction of all keys that the node owns, from 0 to 1
+             */
             share: number;
         };
         Dependency: {
+            /** @description A disk or a server that the nodes depend on, such as disk, Redis or etcd */
             name: string;
+            /** @description working or failing */
             state: string;
+            /** @description The details, or the error */
             text: string;
         };
+        /** @description An estimate of the data that clients have put into the store. It does not count the messages that backends push. */
         Space: {
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The size of the store. It is 0 with PostgreSQL.
+             */
             capacity_bytes: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The free space in the store. It is 0 with PostgreSQL.
+             */
             free_bytes: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description How much all clients together have stored
+             */
             client_bytes: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description How much one client may store. With 0, there is no limit.
+             */
             share_bytes: number;
+            /** @description The clients with the most data, the largest first */
             clients: components["schemas"]["ClientSpace"][];
+            /** @description The keys with the most data of clients */
             keys: components["schemas"]["KeySpace"][];
         };
+        /** @description A client, which is identified by its user, token or address */
         ClientSpace: {
+            /** @description The client's user */
             user?: string;
+            /** @description Identifies the token of a client without a user, and does not reveal it */
             token?: string;
+            /** @description The client's IP address */
             address?: string;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description How much the client has stored
+             */
             bytes: number;
+            /** @description The bytes for each kind of data: messages, deadlines, claims, groups, positions, webpush, last_seen and events */
             kinds: {
                 [key: string]: number;
             };
+            /** @description True if the client has used four fifths of its share, or if the node has refused to store its data in the last minute */
             at_limit: boolean;
         };
         KeySpace: {
+            /** @description The name of the key */
             key: string;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description How much clients have stored in the key
+             */
             bytes: number;
         };
+        /** @description One value for each step. A value is null if there is no data for that time. */
         Series: (number | null)[];
+        /** @description The history of the NodeStatus fields with the same names. Counts are summed over all nodes, while latencies are those of the slowest node. */
         Charts: {
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description The start of the first step
+             */
             from: string;
+            /** @description The seconds that each value covers. For periods longer than an hour, it is 60. */
             step: number;
             pushes: components["schemas"]["Series"];
             deliveries: components["schemas"]["Series"];
             connections: components["schemas"]["Series"];
             p50_ms: components["schemas"]["Series"];
             p99_ms: components["schemas"]["Series"];
+            /** @description The number of connections that ended, by reason. docs/reference/protocol.md lists the reasons. It can include connections that ended up to 5 minutes before the period, or up to an hour before a period that is longer than an hour. */
             closed: {
                 [key: string]: number;
             };
             missing: components["schemas"]["Missing"];
         };
         ConnectionPage: {
+            /** @description The open connections that match the parameters */
             connections: components["schemas"]["Connection"][];
             next?: components["schemas"]["Next"];
             missing: components["schemas"]["Missing"];
         };
+        /** @description An open connection. sent_up_to is the ID of the newest message that the node has written to it, and is absent if there is none. If the connection subscribes to several keys and has messages waiting in its queue, that value is not exact: newer messages may already have been written. */
         Connection: {
+            /** @description The ID with which an operator selects or closes the connection */
             id: string;
+            /** @description The node that holds the connection */
             node: string;
+            /** @description The user. It is empty for an anonymous client. */
             user: string;
+            /** @description The field name in the claim info of the client's token */
             user_name?: string;
+            /** @description The connection's public ID. Other clients see it in presence data, and as the sender of the messages that the connection publishes. */
             client: string;
+            /** @description The client's address, as IP:PORT */
             address: string;
+            /** @description The protocol: tcp, websocket, redis, centrifuge, pusher, stream (Server-Sent Events and JSON lines), live (the element gopush-live) or http. It is absent until the node has detected the protocol. */
             speaks?: string;
+            /** @description True if the connection uses TLS */
             tls: boolean;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When the client connected
+             */
             connected: string;
+            /** @description At most three of the connection's keys, unless you select the connection by its id */
             keys: string[];
+            /** @description The number of all its subscriptions */
             subscriptions: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The bytes that wait to be sent to the client
+             */
             queued_bytes: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The setting max_pending_bytes of the connection's node
+             */
             queued_max_bytes?: number;
+            /** @description The messages that wait to be sent to the client */
             queued_messages: number;
             sent_up_to?: components["schemas"]["MessageID"];
         };
         PastConnections: {
+            /** @description The open, closed and refused connections of the key */
             connections: components["schemas"]["PastConnection"][];
+            /** @description True if older connections were left out because of limit */
             more?: boolean;
+            /** @description The users of a Pusher presence channel, up to limit */
             members?: string[];
+            /** @description The number of all users of that channel */
             num_members?: number;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description Connections that ended before this time are not recorded.
+             */
             since: string;
             missing: components["schemas"]["Missing"];
         };
+        /** @description A connection of a key. The client resumed after the message resumed_after, and the node has sent it the messages up to sent_up_to. It has certainly received those up to acknowledged_up_to, and its app has sent receipts up to confirmed_up_to. */
         PastConnection: {
+            /** @description The node of the connection */
             node: string;
+            /** @description The user. It is empty if the client is anonymous, or was refused before its user was known. */
             user: string;
+            /** @description The name of the device */
             device?: string;
+            /** @description The client's address */
             address: string;
+            /** @description The protocol, as in Connection */
             speaks: string;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When the client connected
+             */
             connected: string;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When the connection ended. It is null while the connection is open.
+             */
             ended: string | null;
+            /** @description Why the connection ended or was refused */
             reason?: string;
+            /** @description The number of refused attempts to subscribe. Repeated attempts within a minute share one entry. */
             refused?: number;
             resumed_after?: components["schemas"]["MessageID"];
             sent_up_to?: components["schemas"]["MessageID"];
@@ -1739,208 +1873,379 @@ export interface components {
             confirmed_up_to?: components["schemas"]["MessageID"];
         };
         KeyPage: {
+            /** @description The keys that have stored data or subscribers */
             keys: components["schemas"]["KeyActivity"][];
             next?: components["schemas"]["Next"];
             missing: components["schemas"]["Missing"];
         };
+        /** @description A key. last is the ID of the newest message that it has stored, even if that message has expired or was deleted. */
         KeyActivity: {
+            /** @description The name of the key */
             key: string;
+            /** @description The number of its subscribers on all nodes */
             subscribers: number;
+            /** @description The number of its stored messages */
             stored: number;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description Pushes per second, averaged over about 20 seconds. It is 0 unless the key is among the busiest of its node.
+             */
             pushes: number;
             last?: components["schemas"]["MessageID"];
         };
         GroupPage: {
+            /** @description The key's Redis consumer groups */
             groups: components["schemas"]["ConsumerGroup"][];
             next?: components["schemas"]["Next"];
         };
+        /** @description A consumer group. read_up_to is the ID of the last message that it has read. */
         ConsumerGroup: {
+            /** @description The name of the group */
             name: string;
+            /** @description The user to whom the group belongs. It is absent for a shared group. */
             user?: string;
             read_up_to?: components["schemas"]["MessageID"];
+            /** @description The number of messages that the group has not read yet, or -1 if that is unknown */
             waiting: number;
+            /** @description The number of messages that the group has read but not acknowledged */
             pending: number;
+            /** @description The number of its consumers */
             consumers: number;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When one of its consumers last read
+             */
             seen?: string;
         };
         /** @description An Explanation if the request has an id, and otherwise Outcomes */
         Why: components["schemas"]["Explanation"] | components["schemas"]["Outcomes"];
+        /** @description What became of one message. The fields about receipts and notifications appear if the key's clients send receipts, or the message has wake_after. */
         Explanation: {
+            /** @description The key of the message */
             key: string;
             id: components["schemas"]["MessageID"];
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description The time of the push. For up to ten seconds after a restart, the time in a new ID is ahead of the clock, and for longer after several restarts in a row. The node corrects that for a stored message with the default lifetime of its key. For other messages, the report says how much earlier the push may have been. Both last until the node restarts or takes over keys again.
+             */
             time?: string;
+            /** @description What became of the message: delivered, late, signal, unconfirmed, waiting, gone, not_stored, never_pushed or unknown. These values do not change, and docs/operate/why.md explains them. */
             outcome: string;
+            /** @description The explanation. It is meant for people, and its wording may change. */
             text: string;
+            /** @description What to do. It is meant for people, and its wording may change. */
             do?: string;
+            /** @description What happened to the message and to the key's connections, oldest first */
             events: components["schemas"]["Step"][];
+            /** @description Keys with similar names, in case the key is mistyped */
             similar?: string[];
+            /** @description The state that all recipients have reached: sent, acknowledged or read. It is absent unless the node knows that it has sent the message to every recipient. */
             receipt?: string;
+            /** @description The state for each user and device, beginning with the users who lack the message */
             receipts?: components["schemas"]["ReceiptState"][];
+            /** @description True if receipts were left out. The totals in text still include their recipients. */
             more_receipts?: boolean;
+            /** @description The notifications that the message has caused. Those to browsers and phones appear only after the node's first attempt to send them. */
             notifications?: components["schemas"]["Notification"][];
+            /** @description True if notifications were left out */
             more_notifications?: boolean;
             missing: components["schemas"]["Missing"];
         };
+        /** @description What became of each message of a key */
         Outcomes: {
+            /** @description The name of the key */
             key: string;
+            /** @description The stored messages */
             messages: components["schemas"]["Outcome"][];
+            /** @description True if there are older messages. To get them, pass the last ID in messages as before. */
             more?: boolean;
+            /** @description Like messages, for messages that have expired or were deleted */
             gone?: components["schemas"]["Outcome"][];
+            /** @description A sentence that explains that the key's namespace stores no messages, or that the key is a stream */
             note?: string;
+            /** @description True if the key has never had a stored message or a known subscriber */
             unused?: boolean;
+            /** @description The state of a stream: open, finished, stopped, abandoned, lost or gone */
             stream?: string;
+            /** @description Refused attempts to subscribe. They are listed only if the key has no stored messages. */
             refusals?: components["schemas"]["Step"][];
+            /** @description The key's scheduled pushes that are still waiting */
             scheduled?: components["schemas"]["Step"][];
+            /** @description True if scheduled pushes were left out */
             more_scheduled?: boolean;
+            /** @description The latest scheduled pushes that were cancelled, with the times at which they were due */
             cancelled?: components["schemas"]["Step"][];
             missing: components["schemas"]["Missing"];
         };
         Outcome: {
             id: components["schemas"]["MessageID"];
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description The time of the push, as in Explanation
+             */
             time?: string;
+            /** @description What became of the message, as in Explanation */
             outcome: string;
+            /** @description The state that all recipients have reached, as in Explanation */
             receipt?: string;
+            /** @description The explanation. It is meant for people, and its wording may change. */
             text: string;
         };
         Step: {
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When it happened, or when a scheduled push is due
+             */
             time: string;
+            /** @description The node on which it happened */
             node?: string;
+            /** @description What happened */
             text: string;
         };
         ReceiptState: {
+            /** @description The user */
             user?: string;
+            /** @description Identifies the token of a client without a user, and does not reveal it */
             token?: string;
+            /** @description The name of the device. Without it, the entry has the best state among all of the user's devices and tabs. */
             device?: string;
+            /** @description read, acknowledged, sent, waiting, missed or unknown. docs/operate/why.md explains them. */
             state: string;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description The time of the client's latest receipt, which may be for a later message
+             */
             time?: string;
         };
+        /** @description A notification. It can cover several messages, so its message can differ from the ID that you asked about. While it is due, message and via are absent. */
         Notification: {
+            /** @description due, queued, accepted, failed or stored. docs/operate/why.md explains them. */
             state: string;
+            /** @description How the notification is sent: webhook, events, webpush or phone */
             via?: string;
+            /** @description The host of the push service, or the name of the app */
             receiver?: string;
+            /** @description The users to be notified */
             users?: string[];
             message?: components["schemas"]["MessageID"];
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description The deadline while the notification is due. Later it is the time of the latest attempt or, if that is not known, the time at which the node handled the deadline.
+             */
             time: string;
+            /** @description The HTTP status of the receiver's response */
             status?: number;
+            /** @description Why the latest attempt has failed */
             error?: string;
         };
         UserNotifications: {
+            /** @description The ID of the user */
             user: string;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When the user's tokens were revoked. It is absent if the user is not banned, or has signed in since.
+             */
             banned?: string;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When the last erasure of the user's data began. It also deletes the information in sight.
+             */
             erased?: string;
+            /** @description The inboxes that the report covers */
             keys: components["schemas"]["UserKey"][];
+            /** @description The recent messages, newest first */
             notifications: components["schemas"]["UserNotification"][];
+            /** @description The scheduled pushes, earliest first */
             scheduled: components["schemas"]["UserNotification"][];
+            /** @description The cancelled pushes, by the time at which they were due, latest first */
             cancelled: components["schemas"]["UserNotification"][];
+            /** @description True if a list is incomplete */
             more?: boolean;
         };
         UserKey: {
+            /** @description The key of the inbox */
             key: string;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description Until when the user has muted the key. It is in the year 9999 if the mute has no end.
+             */
             muted_until?: string;
         };
+        /** @description A message, or a push that is scheduled or was cancelled. Only a message has id, outcome, sight and state. */
         UserNotification: {
+            /** @description The key of the inbox */
             key: string;
             id?: components["schemas"]["MessageID"];
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description The time of the push, or the time for which it was scheduled
+             */
             time: string;
+            /** @description The push's parameter replace */
             name?: string;
+            /** @description The title of the message, if the request has titles=true */
             title?: string;
+            /** @description The same as in Explanation, for this user */
             outcome?: string;
-            /** @description How far the user has got with the message, such as unseen or read. */
+            /** @description Whether the user has looked at the message: unseen, delivered, seen, read, archived or unknown */
             sight?: string;
-            /** @description What has become of its notification, such as sent or muted. */
+            /** @description What became of its notification, such as sent or muted. docs/operate/why.md lists the values. */
             state?: string;
+            /** @description The explanation. It is meant for people, and its wording may change. */
             text: string;
+            /** @description What to do. It is meant for people, and its wording may change. */
             do?: string;
         };
         AuditPage: {
+            /** @description The actions, newest first */
             entries: components["schemas"]["AuditEntry"][];
             next?: components["schemas"]["Next"];
             missing: components["schemas"]["Missing"];
         };
         AuditEntry: {
+            /** @description The position of the entry in the list */
             id: string;
-            /** Format: date-time */
+            /**
+             * Format: date-time
+             * @description When the action was done
+             */
             time: string;
+            /** @description The node that recorded the action */
             node: string;
+            /** @description The name of the API key that made the request */
             by: string;
+            /** @description The address from which the request came */
             address?: string;
+            /** @description What was done, such as delete messages */
             action: string;
+            /** @description Up to 20 of the affected keys */
             keys?: string[];
+            /** @description The number of further affected keys */
             more_keys?: number;
+            /** @description The affected user */
             user?: string;
+            /** @description Up to 20 IDs of the affected messages. It is absent if the action did not select messages. */
             messages?: string[];
+            /** @description The request's parameter reason */
             reason?: string;
+            /** @description What the action did, such as the number of deleted messages */
             result: unknown;
         };
         Drain: {
+            /** @description The name of the node */
             node: string;
+            /** @description serving while the node is not draining, and then waiting, leaving, telling and drained. docs/operate/console.md explains the phases. */
             phase: string;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The number of subscribers that the node has disconnected
+             */
             told: number;
+            /** @description The number of remaining subscribers */
             left: number;
+            /** @description How many subscribers the node disconnects per second */
             rate: number;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description The time since the drain began
+             */
             seconds: number;
+            /** @description The number of all open connections, including those of backends */
             connections: number;
         };
         Cluster: {
+            /** @description The name of the responding node */
             self: string;
+            /** @description True if that node serves subscribers of keys that it does not own */
             relay: boolean;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description How often a node has joined, left or changed its weight since the responding node started
+             */
             ring_changes: number;
             registry: components["schemas"]["Registry"];
+            /** @description The members of the cluster */
             nodes: components["schemas"]["ClusterNode"][];
         };
+        /** @description The service through which the nodes find each other */
         Registry: {
+            /** @description store, static, zookeeper or etcd */
             kind: string;
+            /** @description True while the registry is reachable */
             healthy: boolean;
+            /** @description Since when and why the registry is unreachable */
             error?: string;
         };
         /** @description The counts are absent if the node did not answer. */
         ClusterNode: {
+            /** @description The name of the node */
             name: string;
+            /** @description Its setting cluster.weight */
             weight: number;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description The fraction of all keys that the node owns, from 0 to 1
+             */
             share: number;
+            /** @description True for the responding node */
             self: boolean;
+            /** @description The addresses for backends and other nodes, each as HOST:PORT */
             admin: string[];
+            /** @description The addresses for TCP clients */
             tcp: string[];
+            /** @description The addresses for WebSocket clients */
             ws: string[];
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The number of client connections
+             */
             connections?: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The number of their subscriptions
+             */
             subscriptions?: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description How many keys have subscribers on the node
+             */
             keys?: number;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description How many of those keys are owned by another node
+             */
             relays?: number;
             link?: components["schemas"]["Link"];
         };
+        /** @description The connection from the responding node to another node */
         Link: {
+            /** @description True while the link works */
             up: boolean;
+            /** @description Why the link is down */
             error?: string;
-            /** Format: int64 */
+            /**
+             * Format: int64
+             * @description The number of keys whose messages arrive over the link
+             */
             follows: number;
-            /** Format: double */
+            /**
+             * Format: double
+             * @description The longest delay of a message in the last 10 seconds, or 0 if none has arrived
+             */
             lag_seconds: number;
         };
         Owner: {
+            /** @description The name of the key */
             key: string;
+            /** @description The name of its owner */
             node: string;
+            /** @description True if the owner is the responding node */
             self: boolean;
+            /** @description The addresses for backends and other nodes, each as HOST:PORT */
             admin: string[];
+            /** @description The addresses for TCP clients */
             tcp: string[];
+            /** @description The addresses for WebSocket clients */
             ws: string[];
         };
     };
@@ -3254,7 +3559,7 @@ export interface operations {
     getCharts: {
         parameters: {
             query?: {
-                /** @description The length of the period, from 1 to 1,440 */
+                /** @description The length of the period, from 1 to 1,440. The default is 15. */
                 minutes?: number;
             };
             header?: never;
@@ -3301,22 +3606,23 @@ export interface operations {
     listConnections: {
         parameters: {
             query?: {
-                /** @description Only the connection with this ID, which is then listed with all its keys */
+                /** @description Only the connection with this ID, which is then listed with all its keys. You cannot combine it with node. */
                 id?: string;
                 /** @description Only the subscribers of this key */
                 key?: string;
                 /** @description Limits the request to this user */
                 user?: components["parameters"]["onlyUser"];
-                /** @description Only connections whose user_name contains this text */
+                /** @description Only connections whose user_name contains this text, ignoring case */
                 name?: string;
-                /** @description Only connections from this IP address or network */
+                /** @description Only connections from this IP address, with or without a port, or from this network */
                 address?: string;
                 /** @description Only connections to this node */
                 node?: string;
-                /** @description Only connections with this protocol */
+                /** @description Only connections with this protocol, as in the field speaks of Connection */
                 speaks?: string;
                 /** @description Only clients that do not read fast enough */
                 show?: "slow";
+                /** @description With pending, the most queued bytes come first, and with connected, the newest connections. */
                 sort?: "pending" | "connected";
                 /** @description The size of a page. The default is 100. */
                 limit?: components["parameters"]["limit"];
