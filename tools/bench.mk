@@ -49,8 +49,9 @@ bench-app: build bin/gopush-release bin/appload ## Measure the load of an app wi
 	bin/appload -gopush bin/gopush-release,bin/gopush $(ARGS)
 
 # With ARGS, a comparison only prints its results, because the manual states their conditions.
-bench-tls: build bin/centrifuge bin/appload ## Compare the setup of "gopush init --domain" with other servers that use TLS, and write the table (about 3 minutes)
+bench-tls: build bin/centrifuge bin/appload bin/peers ## Compare the setup of "gopush init --domain" with other servers that use TLS, and write the table (about 3 minutes)
 	bin/appload -stores pebble -in-flight 16 -servers gopush,gopush-plain,centrifuge,mosquitto,nchan $(or $(ARGS),-table tls) compare:3000:5
+	bin/peers render
 
 COMPARE_PAGES = bin/appload -stores pebble -in-flight 16 -servers gopush,mercure,nchan
 
@@ -62,9 +63,10 @@ COMPARE_ROOM = bin/appload -stores pebble -in-flight 16
 
 ROOM_SERVERS = gopush,centrifuge,gopush-interval,centrifuge-delay-deflate
 
-bench-room: build bin/centrifuge bin/appload ## Compare two sizes of a crowded room with the Centrifuge library, and write the tables (about 3 minutes)
+bench-room: build bin/centrifuge bin/appload bin/peers ## Compare two sizes of a crowded room with the Centrifuge library, and write the tables (about 3 minutes)
 	$(COMPARE_ROOM) -servers $(ROOM_SERVERS) $(or $(ARGS),-table room-equal) room:1000:40
 	$(COMPARE_ROOM) -servers $(ROOM_SERVERS) $(or $(ARGS),-table room) room:5000:200
+	bin/peers render
 
 bench-room-release: build bin/gopush-release bin/appload ## Compare small rooms, private messages and broadcasts with the last release (about 2 minutes)
 	$(COMPARE_ROOM) -servers gopush=bin/gopush,gopush=bin/gopush-release -rows 'without receipts|private' room:33:2000 room:130:2000 compare:2000:5
@@ -73,7 +75,7 @@ bench-sdks: build bin/sdks bin/python-bench bin/peers ## Compare the SDKs with g
 	@sh tools/deps.sh sdk >/dev/null
 	bin/peers -runs $(RUNS) sdks
 
-bench-render: bin/peers ## Write the tables of the benchmarks from bench/results
+bench-render: bin/peers ## Write the tables of the benchmarks, and the README's table and picture, from bench/results
 	bin/peers render
 
 peers-deps: bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy ## Install the servers that bench-peers compares with a node

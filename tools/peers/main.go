@@ -1,5 +1,5 @@
 // Command peers measures gopush and other servers under the same loads on one machine, and writes
-// the results into docs/internals/benchmarks.md.
+// the results into docs/internals/benchmarks.md, the README and its picture.
 //
 //	plan.go ──> run ── gopush-bench --json ──> bench/results/*.json ──> render ──> tables
 //
@@ -40,7 +40,7 @@ const usage = `usage: peers [flags] run|sdks|render|release FILE
 
   run      measure each load, save it in bench/results, and render (about 18 minutes)
   sdks     like run, for the SDKs and the Redis libraries of their languages (about 5 minutes)
-  render   write the tables of docs/internals/benchmarks.md from bench/results
+  render   write the tables of docs/internals/benchmarks.md, and the README's table and picture, from bench/results
   release  compare the main loads of bin/gopush and of the gopush binary FILE, and fail if one has become slower
 
 `

@@ -42,6 +42,7 @@ case "$*" in
 esac
 `
 	writeFile(t, filepath.Join(root, generated.Page), page)
+	writeFile(t, filepath.Join(root, readmeFile), generated.Begin("speed")+generated.End)
 	writeFile(t, filepath.Join(root, "bin", "gopush-bench"), script)
 	writeFile(t, filepath.Join(root, "bin", "gopush"), "#!/bin/sh\necho gopush 1.2.3 go1.26.0 linux/amd64\n")
 	writeFile(t, filepath.Join(root, crowdTool), `#!/bin/sh

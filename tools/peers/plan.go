@@ -65,12 +65,21 @@ var (
 	medianReply        = millis("answered.p50_us", "Median reply time", 2)
 )
 
+// The arguments of most loads with private messages begin with one of these.
+const (
+	unstored = "unicast -n 2000 -p 1 --pipelined"
+	stored   = "unicast -n 2000 --expire 3600 --store disk"
+)
+
 // Several tables share these loads.
 var (
 	idle            = load{"idle", "idle --steps 2000,18000"}
 	singleBroadcast = load{"broadcast-1", "broadcast -n 10000 -m 20"}
 	handshakes      = load{"crowd-tls", crowdTool + " --load tls -n 3000 --runs 10"}
 	pipelined       = load{"private-64", "unicast -n 2000 -m 80000 -p 1 --pipelined"}
+	largeEnglish    = load{"private-16k", unstored + " -m 20000 --size 16000 --content english"}
+	storedWaiting   = load{"private-stored-64", stored + " -m 30000 -p 64"}
+	storedInFlight  = load{"private-stored-1024", stored + " -m 60000 -p 1 --pipelined --window 1024"}
 )
 
 // crowdTool is the program of tools/crowd, which prints its results as gopush-bench does.
@@ -89,28 +98,21 @@ func headlineRows() []row {
 
 // privateRows returns the figures of private messages, for gopush and the brokers.
 func privateRows() []row {
-	const (
-		unstored = "unicast -n 2000 -p 1 --pipelined"
-		stored   = "unicast -n 2000 --expire 3600 --store disk"
-	)
 	var (
-		waiting  = load{"private-stored-64", stored + " -m 30000 -p 64"}
-		inFlight = load{"private-stored-1024", stored + " -m 60000 -p 1 --pipelined --window 1024"}
 		all      = []subject{gopushTCP, redis, nats, mosquitto, nchan}
 		fastest  = []subject{gopushTCP, redis, nats}
-		// JetStream gets fewer messages, so that its runs take no longer than the others.
-		synced   = []subject{gopushTCP, redisBoth, jetStream.with("synced", "-m 6000")}
-		unsynced = []subject{gopushTCP, jetStream.with("default", "--store default")}
+		synced   = []subject{gopushTCP, redisBoth, jetStreamSynced}
+		unsynced = []subject{gopushTCP, jetStreamDefault}
 	)
 	return slices.Concat(
-		rowsOf("Synced to disk, 1,024 in flight", inFlight, synced, messageRate, cpuPerDelivery),
-		rowsOf("The same, but NATS syncs only every two minutes", inFlight, unsynced, messageRate),
-		rowsOf("Synced to disk, 64 waiting publishers", waiting, synced, messageRate, cpuPerDelivery),
-		rowsOf("The same, but NATS syncs only every two minutes", waiting, unsynced, messageRate),
+		rowsOf("Synced to disk, 1,024 in flight", storedInFlight, synced, messageRate, cpuPerDelivery),
+		rowsOf("The same, but NATS syncs only every two minutes", storedInFlight, unsynced, messageRate),
+		rowsOf("Synced to disk, 64 waiting publishers", storedWaiting, synced, messageRate, cpuPerDelivery),
+		rowsOf("The same, but NATS syncs only every two minutes", storedWaiting, unsynced, messageRate),
 		rowsOf("Unstored, 1,024 in flight", load{"private-1024", unstored + " -m 100000 --window 1024"}, fastest, messageRate),
 		rowsOf("Unstored, 64 in flight", pipelined, all, messageRate, cpuPerDelivery),
 		rowsOf("The same with 2 kB of JSON", load{"private-2k", unstored + " -m 60000 --size 2000 --content english"}, fastest, messageRate),
-		rowsOf("The same with 16 kB of JSON", load{"private-16k", unstored + " -m 20000 --size 16000 --content english"}, fastest, messageRate),
+		rowsOf("The same with 16 kB of JSON", largeEnglish, fastest, messageRate),
 		rowsOf("The same in Chinese", load{"private-16k-chinese", unstored + " -m 20000 --size 16000 --content chinese"}, fastest, messageRate),
 	)
 }

@@ -9,7 +9,7 @@ import (
 	"gopush/tools/generated"
 )
 
-// render writes the results in the folder dir into the manual.
+// render writes the results in the folder dir into the manual, the README and its picture.
 func render(root, dir string) error {
 	all, err := loadAll(dir)
 	if err != nil {
@@ -17,6 +17,9 @@ func render(root, dir string) error {
 	}
 	var sdks workloadResult
 	if err := read(dir, sdksID, &sdks); err != nil {
+		return err
+	}
+	if err := renderReadme(root, dir, all); err != nil {
 		return err
 	}
 	return generated.Update(filepath.Join(root, generated.Page), map[string]string{

@@ -55,5 +55,9 @@ var (
 	nchan             = peer("nchan", "Nchan")
 	centrifugeLibrary = peer("centrifuge", "Centrifuge library")
 
+	// With syncs, JetStream gets fewer messages, so that its runs take no longer than the others.
+	jetStreamSynced  = jetStream.with("synced", "-m 6000")
+	jetStreamDefault = jetStream.with("default", "--store default")
+
 	insertPlusUnstored = subject{id: gopush.id, label: "A plain `INSERT` plus an unstored push", figure: "insert_plus_unstored_us"}
 )
