@@ -8,10 +8,17 @@ import (
 	"gopush/internal/store"
 )
 
-// An ID that XADD chooses raises neither bucket.lastID nor the ID limit, so it can be above the
-// start ID of a later subscriber. A single node must not take such a message for a new one of
-// another process (Hub.mayBeUnnoticed). So each bucket remembers its highest chosen ID, and the
-// store keeps one bound for the next process. That has two limits:
+// Suppose that XADD stores a message with an ID that is ten minutes ahead of the clock, and that a
+// client then subscribes to the key. The client starts at about the current time. When its channel
+// reads the store, it finds a message above that start. A single node would conclude that another
+// process has just stored the message (Hub.mayBeUnnoticed), and would post it, although it is older
+// than the subscription.
+//
+// So each bucket remembers the highest ID that a push has chosen (bucket.lastChosen), and the node
+// suspects no other process up to that ID. To remember this after a restart, the node also saves
+// one ID in the store, the bound, which is at or above the chosen IDs of all buckets.
+//
+// This has two weaknesses:
 //   - Pushes do not wait until the bound is saved. If the node crashes first, a new subscriber may
 //     get messages that were pushed before it subscribed.
 //   - Below a chosen ID, a cold channel also skips the messages of an unnoticed process. That
@@ -23,10 +30,11 @@ const chosenSet = "node:chosen" // has one item, whose version is the bound
 // caller holds the bucket's lock.
 func (k *idClock) noteChosen(b *bucket, id int64) {
 	b.lastChosen = max(b.lastChosen, id)
-	// The next process starts its subscribers above the limit, so lower IDs need no bound.
+	// The next process starts its subscribers above the ID limit, so lower IDs need no bound. Only a
+	// single node with a shared store has a chosenStore.
 	if id > k.limit.Load() && k.chosenStore != nil {
 		parallel.Raise(&k.highestChosen, id)
-		k.requestRenewal()
+		k.requestRenewal() // idClock.run then calls saveChosen.
 	}
 }
 
@@ -48,7 +56,7 @@ func (k *idClock) loadChosen(ctx context.Context, s store.Items) error {
 func (k *idClock) saveChosen(ctx context.Context) {
 	highest := k.highestChosen.Load()
 	if highest <= k.savedChosen {
-		return
+		return // This includes every node without a chosenStore, where both values stay 0.
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()

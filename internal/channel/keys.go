@@ -53,7 +53,8 @@ func (h *Hub) CountStored(ctx context.Context, key string) (int, error) {
 
 // keyInfo combines the store's record of key with the key's number of subscribers. A stream that is
 // deleted or has expired has no messages and does not exist, but IsStream stays set while the store
-// keeps its data.
+// keeps its data. The arguments "info" and "err" are the results of the read, and that error is
+// passed on.
 func (h *Hub) keyInfo(ctx context.Context, key string, info store.Info, err error) (message.KeyInfo, error) {
 	if err == nil && info.IsStream && h.features.Streams != nil {
 		info.First, err = h.features.Streams.FirstID(ctx, key)

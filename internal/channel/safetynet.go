@@ -75,10 +75,12 @@ func (h *Hub) RunSafetyNet(ctx context.Context, countNodes func() int) {
 			scan.neededUntil = time.Now().Add(maxAppendDelay)
 		}
 
+		// The keys of CheckSoon need a check only if a message may enter the store unnoticed.
 		resumed := n.takeResumed()
 		if !scan.isNeeded() {
 			resumed = nil
 		}
+		// Keys with an unknown outcome get up to half of this node's share, and the scan gets the rest.
 		budget := max(clusterChecks/nodes, 2)
 		unknown := n.unknown.next(h, budget/2)
 		keys := slices.Concat(resumed, unknown, scan.next(h, budget-len(unknown)))
