@@ -43,7 +43,7 @@ func (r *catchUp) nextPageSize() int { return max(r.pageSize, pageReserve) }
 func (cu *catchUps) hasMemoryForNext(l *loop, r *catchUp) bool { return cu.MayUse(l, r.nextPageSize()) }
 
 // MayUse reports whether the memory budget allows catch-ups to use the given number of
-// additional bytes.
+// additional bytes. If no memory is in use, any size is allowed, because waiting would not help.
 func (cu *catchUps) MayUse(l *loop, size int) bool {
 	used := l.g.memory.Used() + l.memory.Ledger.Growth()
 	return used+int64(size) <= l.g.memory.CatchUpLimit() || used == 0
@@ -51,6 +51,7 @@ func (cu *catchUps) MayUse(l *loop, size int) bool {
 
 // numSendable returns how many of the missed messages c should get now, which is at least one if
 // there are any. The others are read again later, so they wait in the store and not in memory.
+// The count includes the message that exceeds the room.
 func (cu *catchUps) numSendable(l *loop, c *conn, missed []message.Message) (n int) {
 	room := max(l.sockets.Allow(l, c, sizeOf(missed)), shortPage)
 	for ; n < len(missed) && room >= 0; n++ {
@@ -81,6 +82,8 @@ func (cu *catchUps) waitForMemory(l *loop, c *conn, r *catchUp) {
 	}
 	cu.waiting.Add(l.peers.Address(l, c), c.id)
 	l.g.Stats.WaitingForMemory.Add(1)
+	// A closed connection stays in the queue. If the queue has twice as many entries as the loop has
+	// connections, most of them are outdated.
 	if cu.waiting.Len() > 2*int(l.load.Load()) {
 		cu.pruneWaiting(l)
 	}
@@ -182,6 +185,7 @@ func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
 	if !ok {
 		return next, false
 	}
+	// An outdated entry needs no memory. The caller takes it, and continueOne ignores it.
 	if c := cu.findWaiting(l, first); c == nil || cu.hasMemoryForNext(l, c.aux.catchUp) {
 		return cu.waiting.Next()
 	}
@@ -193,7 +197,7 @@ func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
 	next, ok = cu.waiting.NextFunc(func(a fair.Address, _ id) bool { return a != top.from })
 	c := cu.findWaiting(l, next)
 	if !ok || c == nil {
-		return next, ok
+		return next, ok // No other address waits, or its entry is outdated.
 	}
 
 	top.free(c.aux.catchUp.nextPageSize(), func() {

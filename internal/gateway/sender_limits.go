@@ -49,11 +49,16 @@ const maxLag = time.Second
 //
 // The lag grows while the node waits for the client, and shrinks while the client waits for the
 // node. It may exceed maxLag, so that a slow client still lags when its socket is briefly empty.
+//
+// A client that waits for the node has read all that it got. So TrackLag then also restarts the
+// time of Session.UnreadFor (outputQueue.lastWrite).
 func (sn *sender) TrackLag(l *loop, c *conn, isBusy bool, elapsed time.Duration) {
-	if q := c.out; isBusy {
+	q := c.out
+	if isBusy {
 		q.lag = min(q.lag+elapsed, 2*maxLag)
 	} else {
-		q.lag, q.lastWrite = max(q.lag-elapsed, 0), l.seconds()
+		q.lag = max(q.lag-elapsed, 0)
+		q.lastWrite = l.seconds()
 	}
 }
 
@@ -83,7 +88,7 @@ func (sn *sender) ExceedsLimits(l *loop, c *conn, bytes, messages int) bool {
 		return false
 	}
 	// A client without unread output may get any single message, however large.
-	unreadBytes, unreadMessages := c.out.unread()
+	unreadBytes, unreadMessages := c.out.unread() // Both are 0 if c has no queue.
 	if unreadBytes == 0 {
 		return false
 	}

@@ -97,7 +97,7 @@ func (sb *socketBudget) findStalled(ctx context.Context) []busySocket {
 		}
 
 		s.stalled = p.Stalled
-		if s.loop != nil {
+		if s.loop != nil { // This function then runs on that loop, so it may read the connection.
 			s.queued = int64(s.loop.conns.At(s.conn.index).out.memoryShare())
 		}
 		mu.Lock()
@@ -148,6 +148,8 @@ func (sb *socketBudget) MayOrphan(bytes int) bool {
 	if bytes <= maxAbandoned {
 		return true
 	}
+	// The allowance is kept as a time: an eighth of the limit costs a whole orphanLifetime, and the
+	// debt shrinks as time passes.
 	cost := time.Duration(float64(orphanLifetime) * float64(bytes) / float64(sb.Limit()/8))
 	sb.mu.Lock()
 	defer sb.mu.Unlock()
@@ -164,7 +166,8 @@ func (sb *socketBudget) MayOrphan(bytes int) bool {
 func (c *httpConn) abandon(isEvicted bool) {
 	withDescriptor(c.socket, func(fd int32) {
 		p := poll.ProgressOf(fd)
-		if (isEvicted || hasStoppedReading(p)) && !c.g.sockets.MayOrphan(p.Unacknowledged) {
+		isSlow := isEvicted || hasStoppedReading(p)
+		if isSlow && !c.g.sockets.MayOrphan(p.Unacknowledged) {
 			poll.DiscardAfter(fd, 0)
 		}
 	})
