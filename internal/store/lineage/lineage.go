@@ -51,23 +51,28 @@ func Replace(w Writer, e *store.Entry) bool {
 	if e.Prev == 0 && e.Meta.IsEdit() {
 		return false // A key without a record must get no rows, because nothing would remove them.
 	}
+
 	s := readState(w)
-	if s.indexed < e.Prev {
+	hasUnseenMessages := s.indexed < e.Prev
+	if hasUnseenMessages {
 		s.adopt(w)
 		s.indexed = e.Prev
 	}
 	if s.added >= pruneInterval {
 		s.prune(w)
 	}
+
+	// An edit is refused if it was built from another version than the current one.
 	x := readSeries(w, &e.Message)
 	isAccepted := !e.Meta.IsEdit() || e.Meta.FitsEdited(x.current)
 	if isAccepted {
 		e.Replaced = s.supersede(w, x, &e.Message)
 	}
+	// x still has the old row, so this means that supersede has just added a chunk.
 	if isAccepted && x.needsChunk() {
 		forgetChunks(w, x.hash, store.SignalIDsFrom(&e.Message))
 	}
-	s.save(w)
+	s.save(w) // Adopting and pruning have changed the state even if e is refused.
 	return isAccepted
 }
 
@@ -97,6 +102,7 @@ type series struct {
 // needsChunk reports whether the row is full, so that the next version moves its IDs to a chunk.
 func (x series) needsChunk() bool { return len(x.row) > store.IDsPerChunk }
 
+// readSeries returns the series to which the message "next" belongs.
 func readSeries(r Reader, next *message.Message) series {
 	x := series{hash: hashOf(store.SeriesOf(next))}
 	row := r.Row(seriesPrefix + x.hash)
@@ -121,6 +127,8 @@ func (s *state) supersede(w Writer, x series, m *message.Message) (removed store
 	case x.row == nil:
 		s.added++
 		x.row = []int64{m.FirstID()}
+		// The first number of a row only says where the series begins, and its versions follow. The
+		// plain message that an edit replaces is the first of them.
 		if m.Meta.IsEdit() {
 			x.row = append(x.row, m.FirstID())
 		}
@@ -130,6 +138,7 @@ func (s *state) supersede(w Writer, x series, m *message.Message) (removed store
 	}
 	w.PutRow(seriesPrefix+x.hash, append(slices.Clip(x.row), m.ID))
 	s.indexed, s.expires = m.ID, max(s.expires, m.Expires.UnixMilli())
+
 	if x.current == nil {
 		return store.Version{}
 	}
@@ -139,6 +148,7 @@ func (s *state) supersede(w Writer, x series, m *message.Message) (removed store
 }
 
 // addRun stores a run, and merges it with its neighbours. No run ends after the ID "newest".
+// A merged row is not counted in s.added.
 func (s *state) addRun(w Writer, run store.Run, newest int64) {
 	s.added++
 	if left := w.Row(runName(run.Before)); left != nil {
@@ -148,16 +158,17 @@ func (s *state) addRun(w Writer, run store.Run, newest int64) {
 	}
 	if run.Last < newest {
 		if right, ok := nextRun(w, run.Last); ok && right.Before == run.Last {
-			run.Last = right.Last
+			run.Last = right.Last // The new row overwrites that of the neighbour, which has this name.
 			s.added--
 		}
 	}
 	w.PutRow(runName(run.Last), []int64{run.Before})
 }
 
-// Delete implements store.Versions.DeleteVersions.
+// Delete implements store.Versions.DeleteVersions. It deletes the messages with the given IDs. With
+// byAnyID, the ID of a replaced version stands for the current version of its series.
 func Delete(w Writer, ids []int64, byAnyID bool) (deleted []store.Version) {
-	var missing []int64
+	var missing []int64 // the IDs that name no stored message
 	remove := func(id int64) {
 		m := w.Message(id)
 		if m == nil {
@@ -169,7 +180,9 @@ func Delete(w Writer, ids []int64, byAnyID bool) (deleted []store.Version) {
 		if !m.Meta.IsVersion() {
 			return
 		}
-		if hash := hashOf(store.SeriesOf(m)); lastOf(w.Row(seriesPrefix+hash)) == id {
+		hash := hashOf(store.SeriesOf(m))
+		wasCurrent := lastOf(w.Row(seriesPrefix+hash)) == id
+		if wasCurrent {
 			deleteSeries(w, hash)
 		}
 	}

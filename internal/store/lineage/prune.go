@@ -13,16 +13,19 @@ const (
 	pruneRows     = 3 * pruneInterval
 )
 
-// prune removes some of the rows that describe lost messages.
+// prune removes some of the rows that are no longer needed:
+//   - A series is outdated when its current version is gone.
+//   - A run is outdated when the message after it is gone, because only that message names the run
+//     in Prev. Runs up to s.adopted are kept; see store.Lineage.Adopted.
 func (s *state) prune(w Writer) {
 	s.added = 0
 	for _, name := range nextNames(w, seriesPrefix, &s.seriesCursor) {
 		if currentOf(w, w.Row(name)) == nil {
-			deleteSeries(w, name[1:])
+			deleteSeries(w, name[len(seriesPrefix):])
 		}
 	}
 	for _, name := range nextNames(w, runPrefix, &s.runCursor) {
-		if last := decodeID(name[1:]); last > s.adopted && !hasSuccessor(w, last) {
+		if last := decodeID(name[len(runPrefix):]); last > s.adopted && !hasSuccessor(w, last) {
 			w.DeleteRow(name)
 		}
 	}
@@ -35,7 +38,7 @@ const maxForgottenChunks = 512
 // the first chunk.
 func forgetChunks(w Writer, hash string, below int64) {
 	if below == 0 {
-		return
+		return // The series keeps all its IDs.
 	}
 	var names []string
 	for name, ids := range w.Rows(chunkPrefix+hash, "") {
@@ -44,16 +47,17 @@ func forgetChunks(w Writer, hash string, below int64) {
 		}
 		names = append(names, name)
 	}
-	for i := len(names) - 1; i > 0; i-- {
+	for i := len(names) - 1; i > 0; i-- { // names[0] is the first chunk.
 		w.DeleteRow(names[i])
 	}
 }
 
-// nextNames returns the names of the next rows to examine, and advances the cursor.
+// nextNames returns the names of the next rows to examine, and advances the cursor. The cursor holds
+// the first eight bytes of a name after its prefix. After the last row, it returns to the beginning.
 func nextNames(r Reader, prefix string, cursor *int64) (names []string) {
 	for name := range r.Rows(prefix, encodeID(*cursor)) {
 		if len(names) == pruneRows {
-			*cursor = decodeID(name[1:])
+			*cursor = decodeID(name[len(prefix):])
 			return names
 		}
 		names = append(names, name)
@@ -65,7 +69,7 @@ func nextNames(r Reader, prefix string, cursor *int64) (names []string) {
 // hasSuccessor reports whether the message that directly followed the given ID is still stored.
 func hasSuccessor(r Reader, id int64) bool {
 	for m := range r.MessagesAfter(id) {
-		return m.Prev == id
+		return m.Prev == id // Only the first message matters.
 	}
 	return false
 }

@@ -26,7 +26,7 @@ type state struct {
 }
 
 func readState(r Reader) state {
-	var n [6]int64
+	var n [6]int64 // in the order of the fields; all 0 if the key has no versions
 	copy(n[:], r.Row(stateName))
 	return state{n[0], n[1], n[2], n[3], n[4], n[5]}
 }
@@ -78,9 +78,10 @@ func Export(r Reader) (l store.Lineage) {
 	}
 	for name, row := range r.Rows(seriesPrefix, "") {
 		var ids []int64
-		for _, chunk := range r.Rows(chunkPrefix+name[1:], "") {
+		for _, chunk := range r.Rows(chunkPrefix+name[len(seriesPrefix):], "") {
 			ids = append(ids, chunk...)
 		}
+		// The first number of a row is repeated in the IDs that follow, or in the first chunk.
 		if len(row) > 1 {
 			l.Series = append(l.Series, append(ids, row[1:]...))
 		}

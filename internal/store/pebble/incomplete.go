@@ -133,9 +133,11 @@ func checkDatabase(cfg *Config, names []string, db *pebbledb.DB) (journalFiles, 
 	// A database without tables is new, or its manifest has lost them. A new store creates its
 	// first journal before its first table, and writes to that journal only afterwards.
 	if db.Metrics().Total().TablesCount == 0 {
-		isNew := !slices.ContainsFunc(names, isTableName)
+		var isNew bool
 		if len(journals.numbers) > 0 {
-			isNew = journals.isEmpty(1)
+			isNew = journals.isEmpty(1) // Files of tables may be left from an interrupted first start.
+		} else {
+			isNew = !slices.ContainsFunc(names, isTableName)
 		}
 		if !isNew {
 			return journals, incompleteError{cfg.Dir, "the file MANIFEST-* is cut off or outdated"}

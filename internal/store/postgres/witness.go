@@ -46,10 +46,12 @@ type witness struct {
 // A testimony is a snapshot of a witness. It is passed to the SQL function enter_term_v3, which
 // decides whether data was lost.
 type testimony struct {
-	node, term      string
-	number, highest int64
-	xids            []int64
-	sawEnd          bool
+	node    string  // the ID of this node's announcement
+	term    string  // of the latest commit
+	number  int64   // of the latest commit
+	highest int64   // an upper bound for the message IDs that this node has assigned
+	xids    []int64 // the transactions of witness.recent
+	sawEnd  bool    // see witness.sawEnd
 }
 
 func (w *witness) testify() testimony {
@@ -82,7 +84,7 @@ func (w *witness) sawEnd() bool {
 	return noticedPromptly && isRecent
 }
 
-// noteCommit records c, unless the current term is a different one.
+// noteCommit records c, unless its term has ended meanwhile. It calls currentTerm with w.mu held.
 func (w *witness) noteCommit(c commit, currentTerm func() *term) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

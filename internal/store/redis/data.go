@@ -137,8 +137,7 @@ func (d *dataTracker) Created() int64 {
 //
 //   - the version of the data layout
 //   - the time when the data was created
-//   - the random ID that Identity returns; missing in old data,
-//     until a newer node writes it
+//   - the random ID that Identity returns; empty in old data, until a newer node writes it
 //   - an upper bound for the IDs of evicted messages
 //   - the highest message ID that any node may assign
 //
@@ -161,7 +160,9 @@ func (d *dataTracker) applyFormat(reply rueidis.RedisMessage, masterStates strin
 	}
 	d.raiseKnownLimit(limit)
 	d.identity.Store(&values[2])
-	if before := d.history.Swap(&dataHistory{created, evicted, masterStates}); before != nil && before.created != created {
+	before := d.history.Swap(&dataHistory{created, evicted, masterStates})
+	wasEmptied := before != nil && before.created != created
+	if wasEmptied {
 		d.log.Warn("redis lost what was stored", "since", message.IDTime(created))
 	}
 	return nil

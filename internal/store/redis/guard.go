@@ -119,15 +119,20 @@ func (g *guard) admit(ctx context.Context, name string) error {
 		name = g.witness.checkpointName("0")
 	}
 	server, _, err := parseInspection(g.redis.runUnchecked(ctx, inspectScript, name, infoFields))
-	if err == nil && server == nil {
+	if err == nil && server == nil { // This server does not let scripts call INFO.
 		server, err = g.redis.pool.readInfo(ctx, name, infoSections)
 	}
-	if err != nil || g.hasAccepted(server) {
+	if err != nil {
 		return err
+	}
+
+	if g.hasAccepted(server) {
+		return nil
 	}
 	if server.isReplica {
 		return errors.New("the server is a replica")
 	}
+	// A check can accept this server and still fail, for example while another shard is unconfirmed.
 	err = g.check(ctx, server)
 	if g.hasAccepted(server) {
 		return nil
@@ -147,8 +152,10 @@ func (g *guard) check(ctx context.Context, wanted *masterState) error {
 		return ctx.Err()
 	}
 	if wanted != nil && g.hasAccepted(wanted) {
-		return nil
+		return nil // Another check has accepted it while this one waited for the lock.
 	}
+
+	// The wait for the other nodes is limited (see waitFor), after which a check decides without them.
 	for {
 		if err := g.checkOnce(ctx, wanted); !errors.Is(err, errUnconfirmed) {
 			return err
@@ -174,20 +181,25 @@ func (g *guard) checkOnce(ctx context.Context, wanted *masterState) error {
 		return err
 	}
 	for {
+		// If another node has stored a term first, begin again from that term.
 		if err := g.settle(ctx, shards, missing); !errors.Is(err, errTermReplaced) {
 			return err
 		}
 	}
 }
 
-// findMissing returns the date of the latest acknowledged write that Redis lacks, or 0.
+// findMissing returns the date of the latest acknowledged write that Redis lacks, or 0. A date is a
+// message ID; see witness. If Redis has been emptied, findMissing resets the witness and returns 0.
 func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, err error) {
 	for i := range shards {
-		date, err := g.witness.findMissing(ctx, &shards[i], !g.hasAccepted(shards[i].server))
+		s := &shards[i]
+		isNew := !g.hasAccepted(s.server)
+		date, err := g.witness.findMissing(ctx, s, isNew)
 		if err != nil {
 			return 0, err
 		}
-		if s := &shards[i]; date > g.redis.term.Load().loss.UpTo {
+		isAfterKnownLoss := date > g.redis.term.Load().loss.UpTo
+		if isAfterKnownLoss {
 			g.log.Info("redis lacks a write of this node", "server", s.server.id(), "write", date,
 				"checkpoint", s.checkpoint, "expected_checkpoint", g.witness.checkpoints[s.tag].durable)
 		}
@@ -196,8 +208,10 @@ func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, 
 	if g.redis.pool.isCluster() {
 		return missing, nil
 	}
+
 	// A server that has lost all its data has no outdated records. Its new format entry already
-	// records the time of the loss.
+	// records the time of the loss. Reading that entry updates g.data.Identity, which shows this case.
+	// A cluster has no such shortcut, because its other shards keep their records.
 	if missing > 0 || !g.hasAccepted(shards[0].server) {
 		if err := g.readFormat(ctx); err != nil && !isReply(err) {
 			return 0, err
@@ -232,7 +246,8 @@ func (g *guard) settle(ctx context.Context, shards survey, missing int64) error 
 	v := g.judge(ctx, shards, e)
 
 	next.servers = v.accepted.update(stored.servers)
-	if v.cause != "" {
+	hasNewLoss := v.cause != ""
+	if hasNewLoss {
 		if next, err = g.addLoss(ctx, next, missing, v.cause); err != nil {
 			return err
 		}
@@ -266,7 +281,7 @@ func (g *guard) addLoss(ctx context.Context, t term, missing int64, cause string
 	g.data.raiseKnownLimit(slices.Max(append(limits, missing, t.loss.UpTo)))
 	now := g.now()
 	upTo := g.data.idUpperBound(now)
-	t.loss = store.Loss{UpTo: upTo - upTo%message.IDStep, Cause: cause}
+	t.loss = store.Loss{UpTo: upTo - upTo%message.IDStep, Cause: cause} // rounded to a valid ID
 	// The numbers of the lost epochs are unknown. Nodes begin far fewer than one epoch per
 	// millisecond, so the Unix time in milliseconds is above them all.
 	t.firstEpoch = max(t.firstEpoch+1, now.UnixMilli())

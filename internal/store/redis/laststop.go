@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -22,6 +23,7 @@ import (
 // nothing. Even "appendfsync always" does not prove that Redis comes back with its latest files.
 // Only a checkpoint with every write would, and every push would pay for it.
 
+// succeedScript makes a process the successor of one that has stopped; see takeOverFrom.
 var succeedScript = newScript("allow-oom", false, []string{"succeed"})
 
 const (
@@ -39,7 +41,7 @@ type lastStop struct {
 	Checkpoints map[string]int64 `json:"checkpoints"` // by the tag of the shard
 	IDLimit     int64            `json:"id_limit"`    // the highest limit that the node knew
 
-	writes int64 // the value of caller.writes that the checkpoints cover
+	coveredWrites int64 // the value of caller.writes that all checkpoints cover; not saved
 }
 
 // describeStop returns the content for lastStopFile, given the current state of the shards. The
@@ -50,11 +52,11 @@ func (g *guard) describeStop(shards survey) *lastStop {
 	}
 	w := g.witness
 	stop := &lastStop{
-		Version:     lastStopVersion,
-		Time:        g.now(),
-		Node:        w.name,
-		Checkpoints: map[string]int64{},
-		writes:      g.redis.writes.Load(),
+		Version:       lastStopVersion,
+		Time:          g.now(),
+		Node:          w.name,
+		Checkpoints:   map[string]int64{},
+		coveredWrites: g.redis.writes.Load(),
 	}
 	for _, s := range shards {
 		c := w.checkpoints[s.tag]
@@ -62,7 +64,7 @@ func (g *guard) describeStop(shards survey) *lastStop {
 			return nil
 		}
 		stop.Checkpoints[s.tag] = s.checkpoint
-		stop.writes = min(stop.writes, c.writes)
+		stop.coveredWrites = min(stop.coveredWrites, c.writes)
 	}
 	return stop
 }
@@ -71,19 +73,12 @@ func (g *guard) describeStop(shards survey) *lastStop {
 // its writes. This can succeed even if Redis has already stopped. The node must not write to Redis
 // afterwards.
 func (g *guard) saveLastStop(dir string) {
-	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
-	defer cancel()
-	// The first check raises the checkpoints, and the second finds them on an unchanged server.
-	for range 2 {
-		if !g.isAlone.Load() || g.redis.checkReady(ctx) != nil || g.check(ctx, nil) != nil {
-			break
-		}
-	}
+	g.refreshStop()
 	seen := g.stop.Load()
 	if seen == nil || !g.isAlone.Load() {
 		return
 	}
-	if seen.writes != g.redis.writes.Load() {
+	if seen.coveredWrites != g.redis.writes.Load() {
 		g.log.Warn("redis did not confirm this node's last writes: if it restarts before the node does, clients get gap notices; stop the node before redis")
 		return
 	}
@@ -100,6 +95,25 @@ func (g *guard) saveLastStop(dir string) {
 	}
 	if err != nil {
 		g.log.Info("this node cannot keep its last checkpoint: if redis restarts before the node does, clients get gap notices", "err", err)
+	}
+}
+
+// refreshStop tries to make g.stop cover the node's latest writes. That takes two checks, each of
+// which sets g.stop: the first raises the checkpoints, and the second finds them on an unchanged
+// server. If Redis does not answer, g.stop keeps the result of the last check that reached it.
+func (g *guard) refreshStop() {
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	defer cancel()
+	for range 2 {
+		if !g.isAlone.Load() {
+			return // Nothing will be saved.
+		}
+		if err := g.redis.checkReady(ctx); err != nil {
+			return
+		}
+		if err := g.check(ctx, nil); err != nil {
+			return
+		}
 	}
 }
 
@@ -134,13 +148,14 @@ func emptyFile(name string) error {
 	return errors.Join(file.Sync(), file.Close())
 }
 
-// verifyLastStop returns the masters that have restarted since the stop, and have lost nothing.
+// verifyLastStop returns the masters that have restarted since the stop, and have lost nothing. It
+// fails if the file proves nothing. On success, this process has taken over from the stopped one.
 func (g *guard) verifyLastStop(ctx context.Context, stop lastStop) (rebooted serverIDs, err error) {
 	if stop.Version != lastStopVersion {
 		return nil, errors.New("the file has an unknown format")
 	}
 	if age := g.now().Sub(stop.Time); age < 0 || age > maxLastStopAge {
-		return nil, errors.New("it is not from the last 15 minutes")
+		return nil, fmt.Errorf("it is not from the last %.0f minutes", maxLastStopAge.Minutes())
 	}
 	shards, err := g.redis.surveyShards(ctx, func(tag string) string { return g.keyspace.checkpointName(tag, stop.Node) })
 	if err != nil {
@@ -157,20 +172,31 @@ func (g *guard) verifyLastStop(ctx context.Context, stop lastStop) (rebooted ser
 			rebooted = append(rebooted, s.server.id())
 		}
 	}
+	// A shard that has not answered counts as one that lacks its checkpoint.
 	covers := func(got, want int64) bool { return want > 0 && got >= want }
 	hasCheckpoints := shards.isComplete() && maps.EqualFunc(found, stop.Checkpoints, covers)
 	if !hasCheckpoints {
 		return nil, errors.New("redis lacks it")
 	}
 
-	names := []string{g.keyspace.witnessesName(), g.keyspace.limitsName()}
-	call := scriptCall{succeedScript, names, []string{stop.Node, formatID(stop.IDLimit)}}
-	isNext, err := g.redis.runUnguarded(ctx, []scriptCall{call})[0].AsBool()
-	if err != nil {
+	if err := g.takeOverFrom(ctx, stop); err != nil {
 		return nil, err
 	}
-	if !isNext {
-		return nil, errors.New("another node has run since")
-	}
 	return rebooted, nil
+}
+
+// takeOverFrom checks that no other node has run since the stop: the stopped node is the only
+// witness that Redis knows, and no ID limit is above the saved one. It then removes that witness, so
+// that the stop counts only once.
+func (g *guard) takeOverFrom(ctx context.Context, stop lastStop) error {
+	names := []string{g.keyspace.witnessesName(), g.keyspace.limitsName()}
+	call := scriptCall{succeedScript, names, []string{stop.Node, formatID(stop.IDLimit)}}
+	isRemoved, err := g.redis.runUnguarded(ctx, []scriptCall{call})[0].AsBool()
+	if err != nil {
+		return err
+	}
+	if !isRemoved {
+		return errors.New("another node has run since")
+	}
+	return nil
 }

@@ -23,8 +23,8 @@ var confirmScript = newScript("allow-oom", false, []string{"poll", "confirm"})
 // confirmationWait is how long a node waits for the other nodes to confirm a server.
 const confirmationWait = 2 * time.Second
 
-// waitFor returns that time for a shard. A node that has not used the shard before waits twice as
-// long, so that the others decide first.
+// waitFor returns confirmationWait for a node that has used the shard before. Any other node waits
+// twice as long, so that the others decide first.
 func waitFor(hasWatched bool) time.Duration {
 	if hasWatched {
 		return confirmationWait
@@ -133,6 +133,7 @@ func (g *guard) examine(ctx context.Context, s *shard, e evidence) finding {
 	if !hasWatched {
 		return hadNoWitness
 	}
+	// Some node has stayed silent until the end of the wait, so only the setup of Redis can decide.
 	if !g.isMeantToKeepWrites(m) {
 		return hasSilentNode
 	}
@@ -144,6 +145,7 @@ func (g *guard) isFirstServer(s *shard, stored term) bool {
 	if len(stored.servers) > 0 || g.witness.hasWatched(s) {
 		return false
 	}
+	// Old data has no term, but may name its masters in formerMasters.
 	return g.formerMasters == "" || strings.Contains(g.formerMasters, s.server.runID)
 }
 

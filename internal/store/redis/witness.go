@@ -142,10 +142,13 @@ func (w *witness) findMissing(ctx context.Context, s *shard, isNew bool) (date i
 	if c == nil || s.server.isReplica {
 		return 0, nil
 	}
-	if c.isLostBy(s, isNew) {
-		date = c.durable
-	} else if !isNew {
+	lacksCheckpoint := c.isLostBy(s, isNew)
+	if !lacksCheckpoint && !isNew {
 		return 0, nil
+	}
+
+	if lacksCheckpoint {
+		date = c.durable
 	}
 	appendDate, err := w.findMissingAppend(ctx, w.latestAppends(s, c.durable-appendOverlap))
 	return max(date, appendDate), err
@@ -162,7 +165,8 @@ func (c *checkpoint) isLostBy(s *shard, isNew bool) bool {
 	// answer with the same ID for a new server.
 	isUnchanged := !isNew && !s.server.isDirect
 	mayBeEvicted := s.checkpoint == 0 && s.server.evicted > 0
-	return !isUnchanged || !mayBeEvicted
+	isMereEviction := isUnchanged && mayBeEvicted
+	return !isMereEviction
 }
 
 // latestAppends returns the latest appends to s that are dated after the given ID, newest first.
@@ -170,7 +174,10 @@ func (w *witness) latestAppends(s *shard, after int64) []seenAppend {
 	w.mu.Lock()
 	all := slices.Clone(w.appends)
 	w.mu.Unlock()
-	all = slices.DeleteFunc(all, func(a seenAppend) bool { return a.date <= max(after, 0) || !s.hasSlot(slotOfKey(a.key)) })
+	all = slices.DeleteFunc(all, func(a seenAppend) bool {
+		isOldOrUnused := a.date <= max(after, 0) // An unused place in w.appends has the date 0.
+		return isOldOrUnused || !s.hasSlot(slotOfKey(a.key))
+	})
 	slices.SortFunc(all, func(a, b seenAppend) int { return cmp.Compare(b.number, a.number) })
 	return all[:min(len(all), checkedAppends)]
 }
@@ -187,6 +194,7 @@ func (w *witness) findMissingAppend(ctx context.Context, appends []seenAppend) (
 		if err != nil && !rueidis.IsRedisNil(err) {
 			return 0, err
 		}
+		// IDs have a fixed width, so they compare as text. A missing record is "", which is lowest.
 		if record < formatID(appends[i].id) {
 			date = max(date, appends[i].date)
 		}
@@ -199,7 +207,7 @@ func (w *witness) findMissingAppend(ctx context.Context, appends []seenAppend) (
 func (w *witness) accept(shards survey, known serverIDs) {
 	previous := w.checkpoints
 	if shards.isComplete() {
-		w.checkpoints = map[string]*checkpoint{}
+		w.checkpoints = map[string]*checkpoint{} // This forgets the shards that no longer exist.
 	}
 	for _, s := range shards {
 		if s.tag == "" {
@@ -211,7 +219,7 @@ func (w *witness) accept(shards survey, known serverIDs) {
 			continue
 		}
 
-		c.durable = min(c.durable, s.checkpoint)
+		c.durable = min(c.durable, s.checkpoint) // A recorded loss must not be found again.
 		// The offset of a pending value means nothing in another history of the data.
 		hasGoneBack := s.checkpoint < c.pending || s.server.offset < c.pendingOffset
 		if hasGoneBack || !known.has(s.server) {
@@ -248,6 +256,7 @@ func (w *witness) raiseCheckpoints(ctx context.Context, shards survey) {
 		}
 	}
 	for i, result := range w.redis.runUnguarded(ctx, calls) {
+		// With replicas, the value becomes durable only later, in followReplicas.
 		if ok, _ := result.AsBool(); ok && !w.redis.waitsForReplicas() {
 			raised[i].durable = raised[i].sent
 		}
