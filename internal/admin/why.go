@@ -125,6 +125,10 @@ func (e *explainer) serveWhy(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, web.BadParameter("id is a message ID: %v", err)
 	}
+	// The answer has the time of the push and later ones, and JSON has no times after the year 9999.
+	if year := message.IDTime(id).UTC().Year(); year >= 9999 {
+		return nil, web.BadParameter("id is a message ID: %s lies in the year %d, so it has too many digits", message.FormatID(id), year)
+	}
 	return e.explain(r.Context(), key, q.Get("user"), id)
 }
 
