@@ -6,7 +6,8 @@
 # Metro calls "deps.sh metro" itself, and "go test -run" calls "deps.sh refresh" to compile a changed
 # JavaScript package. "deps.sh guest" installs the tools of "make check-packages",
 # "deps.sh million" those of "make bench-million", and "deps.sh frameworks" the web frameworks that
-# only "make test-all" needs.
+# only "make test-all" needs. "deps.sh generate" installs the generator of types. It does not compile
+# the JavaScript package, whose source may already use the types that are still to be generated.
 set -eu
 
 PATH=$PATH:/usr/sbin # where Debian has servers
@@ -230,7 +231,7 @@ peers) needServers ;;
 guest) needGuestTools ;;
 million) needEmulator ;;
 frameworks) needFrameworks ;;
-sdk | examples | lint | site) needJavaScript ;;
+sdk | examples | lint | generate | site) needJavaScript ;;
 tests)
 	needServers
 	needJavaScript
@@ -249,10 +250,10 @@ case ${1:-tests} in
 examples | lint | tests) modules examples "the libraries of the examples" ;;
 esac
 case ${1:-tests} in
-lint | tests)
-	modules tools/js "Prettier, ESLint, the generator of types and the checks of npm packages"
-	sh "$(dirname "$0")/../sdk/python/tasks.sh" deps
-	;;
+generate | lint | tests) modules tools/js "Prettier, ESLint, the generator of types and the checks of npm packages" ;;
+esac
+case ${1:-tests} in
+lint | tests) sh "$(dirname "$0")/../sdk/python/tasks.sh" deps ;;
 esac
 case ${1:-tests} in
 metro) modules test/clients/metro "React Native and Metro" ;;
