@@ -3,7 +3,7 @@
 import { setTimeout } from "node:timers/promises";
 import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
 import { toDurableStreamResponse } from "@durable-streams/aisdk-transport";
-import { convertToModelMessages, createUIMessageStream, streamText } from "ai";
+import { convertToModelMessages, createUIMessageStream, streamText, toUIMessageStream } from "ai";
 
 const { MODEL_URL, MODEL_NAME = "", MODEL_API_KEY } = process.env;
 
@@ -50,7 +50,7 @@ async function modelAnswer(baseURL, messages, abortSignal) {
   return createUIMessageStream({
     onError,
     execute({ writer }) {
-      writer.merge(result.toUIMessageStream({ onError }));
+      writer.merge(toUIMessageStream({ stream: result.stream, onError }));
       // The node takes a silent writer for dead, but a model may think for a long time.
       const heartbeat = setInterval(() => writer.write({ type: "data-alive", data: null }), 3000);
       abortSignal.addEventListener("abort", () => clearInterval(heartbeat));
