@@ -70,7 +70,7 @@ func Decode(name string, data []byte) (Process, error) {
 		return Process{}, fmt.Errorf("the registry entry %q has the weight %d; the maximum is %d", name, r.Weight, MaxWeight)
 	}
 	if len(r.RPC) == 0 {
-		return Process{}, fmt.Errorf("the registry entry %q has no rpc address: %w", name, errNoAddress)
+		return Process{}, fmt.Errorf("the registry entry %q has no rpc address", name)
 	}
 	n := cluster.Node{Name: name, Weight: max(r.Weight, 0), Admin: stripNetworks(r.RPC), TCP: stripNetworks(r.TCP), WS: stripNetworks(r.WS), Legacy: r.ID == ""}
 	return Process{Node: n, ID: r.ID}, nil
@@ -84,7 +84,7 @@ func DecodeMessage(data []byte) (rpc []string, err error) {
 		return nil, fmt.Errorf("the registry entry is not a valid record of a message process: %w", err)
 	}
 	if len(r.RPC) == 0 {
-		return nil, errNoAddress
+		return nil, errors.New("the registry entry of a message process has no rpc address")
 	}
 	return stripNetworks(r.RPC), nil
 }
@@ -99,8 +99,6 @@ func DecodeID(data []byte) string {
 	}
 	return r.ID
 }
-
-var errNoAddress = errors.New("other machines cannot connect to that address")
 
 // stripNetworks removes the network prefix that some gopush-cluster processes add to addresses, as
 // in tcp@HOST:PORT.

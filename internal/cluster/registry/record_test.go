@@ -63,6 +63,18 @@ func TestDecodeRejectsInvalidRecords(t *testing.T) {
 	}
 }
 
+func TestMissingAddressIsNamedAsTheCause(t *testing.T) {
+	t.Parallel()
+	_, err := registry.Decode("n", []byte(`{}`))
+	if got, want := fmt.Sprint(err), `the registry entry "n" has no rpc address`; got != want {
+		t.Errorf("Decode() fails with %q, want %q", got, want)
+	}
+	_, err = registry.DecodeMessage([]byte(`{}`))
+	if got, want := fmt.Sprint(err), "the registry entry of a message process has no rpc address"; got != want {
+		t.Errorf("DecodeMessage() fails with %q, want %q", got, want)
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	f.Add([]byte(`{"rpc":["tcp@a:1"],"tcp":null,"ws":[],"weight":-1,"more":{}}`))
 	vary.Fuzz(f, 2000, func(t *testing.T, data []byte) {
