@@ -61,12 +61,16 @@ func (e *endpoint) exchangeFrames(ctx context.Context, read func() error) error 
 		}
 		conn.Close()
 	})
+
+	// Each way to end leads to a closed connection, which makes "read" return: the writer closes it
+	// when it has emptied the closed queue or has failed, and a timer closes it if the writer hangs.
 	stop := context.AfterFunc(ctx, func() {
 		e.setCloseReason(ErrStopped)
 		e.queue.close()
 		time.AfterFunc(closeTimeout, func() { conn.Close() })
 	})
 	defer stop()
+
 	err := e.setCloseReason(read())
 	e.queue.close()
 	closing := time.AfterFunc(closeTimeout, func() { conn.Close() })

@@ -23,7 +23,8 @@ type member struct {
 	count uint32 // number of subscribers on the peer
 }
 
-// follows reports whether ch is the channel of the follower set's key or pattern.
+// follows reports whether ch is the channel of the follower set's key or pattern. It compares the
+// names while the first link is still subscribing, because the channel is not known until then.
 func (g *followerSet) follows(ch *channel.Channel) bool {
 	if g.channel != nil {
 		return g.channel == ch
@@ -46,6 +47,7 @@ func (g *followerSet) find(link int) int {
 	return -1
 }
 
+// remove removes the member at position i, and moves the last member there.
 func (g *followerSet) remove(i int) {
 	last := len(g.members) - 1
 	g.members[i] = g.members[last]
@@ -69,8 +71,8 @@ const setsPerSlab = 1024
 // followerSets allocates follower sets and numbers them, starting at 1.
 type followerSets struct {
 	slabs [][]followerSet
-	free  []uint32
-	next  uint32 // the lowest number that was never used
+	free  []uint32 // the numbers of released sets
+	next  uint32   // the lowest number that was never used; 0 before the first call of alloc
 }
 
 // end returns a number above those of all follower sets.
@@ -128,11 +130,11 @@ type setWork struct {
 const maxBuffered = 4096
 
 // buffer keeps the message m until the FOLLOW request of w.pendingLink is confirmed, so that m can
-// be sent after the confirmation. If the buffer becomes too large, it discards all messages and
-// sets w.lost.
-func (w *setWork) buffer(m *message.Message, maxBytes int) {
+// be sent after the confirmation. If the buffer would exceed maxBuffered messages or a quarter of the
+// link's queue, it discards all messages and sets w.lost.
+func (w *setWork) buffer(m *message.Message, maxQueueBytes int) {
 	w.bytes += m.Size()
-	if len(w.buffered) == maxBuffered || w.bytes > maxBytes/4 {
+	if len(w.buffered) == maxBuffered || w.bytes > maxQueueBytes/4 {
 		w.lost, w.buffered = true, nil
 	}
 	if !w.lost {

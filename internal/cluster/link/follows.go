@@ -73,7 +73,7 @@ func (s *sink) dispatch(f followTarget, o op) {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(g.work.queue) > 0 {
+	if len(g.work.queue) > 0 { // Operations have arrived meanwhile, and need a worker.
 		s.jobs.put(ref)
 	} else {
 		s.markIdle(ref, g)
@@ -96,6 +96,7 @@ func (s *sink) refsFor(f followTarget) map[string]uint32 {
 	return s.byKey
 }
 
+// find returns the follower set of f and its number, or 0 and nil. The caller must hold s.mu.
 func (s *sink) find(f followTarget) (uint32, *followerSet) {
 	ref := s.refsFor(f)[f.name]
 	return ref, s.sets.at(ref)
@@ -115,7 +116,7 @@ func (s *sink) submit(ref uint32, g *followerSet, o op) {
 		g.work = new(setWork)
 	}
 	g.work.queue = append(g.work.queue, o)
-	if idle {
+	if idle { // Otherwise the goroutine that works on the set will find the operation.
 		s.jobs.put(ref)
 	}
 }
@@ -177,7 +178,8 @@ func (s *sink) perform(ctx context.Context, ref uint32, g *followerSet, o op) {
 }
 
 // follow handles a peer's request for the messages of a key or pattern. It subscribes to the
-// channel, and adds the peer's link to the follower set.
+// channel, and adds the peer's link to the follower set. Subscribing may block, so s.mu is released
+// meanwhile, and the messages that the channel already posts are buffered.
 func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 	f := g.target()
 	s.mu.Lock()
@@ -195,10 +197,12 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 		s.abortFollow(g)
 		return
 	}
-	ch, got, lastEmitted, err := s.subscribe(ctx, f, o.value, ref)
-	if err == nil && got != ref {
+
+	// The channel must post under the number of this set, or sink.Post would not find the set.
+	ch, postedRef, lastEmitted, err := s.subscribe(ctx, f, o.value, ref)
+	if err == nil && postedRef != ref {
 		s.unsubscribe(ch)
-		err = fmt.Errorf("the channel of %q has the name %d, not %d", f.name, got, ref)
+		err = fmt.Errorf("the channel of %q has the name %d, not %d", f.name, postedRef, ref)
 	}
 	if err != nil {
 		s.abortFollow(g)
@@ -206,9 +210,10 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 		return
 	}
 
-	// Each member holds exactly one subscription.
-	isMember := s.completeFollow(g, o.link, ch, lastEmitted, wasMember)
-	if wasMember || !isMember {
+	// Each member holds exactly one subscription, so only a new member keeps the one just made.
+	isConfirmed := s.completeFollow(g, o.link, ch, lastEmitted, wasMember)
+	isNewMember := isConfirmed && !wasMember
+	if !isNewMember {
 		s.unsubscribe(ch)
 	}
 }
@@ -219,16 +224,17 @@ func (s *sink) abortFollow(g *followerSet) {
 	g.work.stopBuffering()
 }
 
-// subscribe subscribes the sink to the key or pattern f.
-func (s *sink) subscribe(ctx context.Context, f followTarget, id int64, ref uint32) (ch *channel.Channel, got uint32, lastEmitted int64, err error) {
+// subscribe subscribes the sink to the key or pattern f. Keys.SubscribeNode explains the arguments
+// and the results.
+func (s *sink) subscribe(ctx context.Context, f followTarget, id int64, spare uint32) (ch *channel.Channel, ref uint32, lastEmitted int64, err error) {
 	keys := s.links.cfg.Keys
 	if f.pattern {
-		ch, got, err = keys.SubscribePattern(s.id, f.name, ref)
-		return ch, got, 0, err
+		ch, ref, err = keys.SubscribePattern(s.id, f.name, spare)
+		return ch, ref, 0, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.links.cfg.StoreTimeout)
 	defer cancel()
-	return keys.SubscribeNode(ctx, s.id, f.name, id, ref)
+	return keys.SubscribeNode(ctx, s.id, f.name, id, spare)
 }
 
 // unsubscribe undoes one call of subscribe.
@@ -245,13 +251,13 @@ func (s *sink) unsubscribe(ch *channel.Channel) {
 // the request was processed. If wasMember is true, the link was already a member, and completeFollow
 // only confirms the request.
 //
-// completeFollow reports whether the link is now a member. It returns false if the link has broken,
-// or if messages were dropped meanwhile and the peer must repeat the request.
+// completeFollow reports whether it has confirmed the request. It returns false if the link has
+// broken, or if messages were dropped meanwhile and the peer must repeat the request.
 func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Channel, lastEmitted int64, wasMember bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	buffered, lost := g.work.stopBuffering()
-	wasDropped := wasMember && g.find(a.index) < 0
+	wasDropped := wasMember && g.find(a.index) < 0 // Whoever dropped it also notifies the peer.
 	if a.closed || wasDropped {
 		return false
 	}
@@ -271,6 +277,7 @@ func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Chann
 
 	g.members = append(g.members, member{link: uint32(a.index)})
 	for _, m := range buffered {
+		// For a key, the peer reads the messages up to lastEmitted from the store.
 		if g.pattern || m.ID > lastEmitted {
 			s.frame = appendMessage(s.frame[:0], g, m)
 			s.writeTo(a, m)
@@ -283,7 +290,7 @@ func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Chann
 func (s *sink) unfollow(g *followerSet, o op) {
 	s.mu.Lock()
 	i := g.find(o.link.index)
-	if i < 0 || o.link.closed {
+	if i < 0 || o.link.closed { // sink.remove takes care of a closed link, whose index may be reused.
 		s.mu.Unlock()
 		return
 	}
@@ -308,7 +315,7 @@ func (s *sink) setCount(g *followerSet, o op) {
 	s.mu.Lock()
 	i := g.find(o.link.index)
 	if i >= 0 {
-		g.members[i].count = uint32(min(max(o.value, 0), 1<<31))
+		g.members[i].count = uint32(min(max(o.value, 0), 1<<31)) // The peer may send any number.
 	}
 	ch := g.channel
 	s.mu.Unlock()

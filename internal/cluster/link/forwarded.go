@@ -19,6 +19,7 @@ func (a *acceptedConn) handlePush(args [][]byte) error {
 	p.WakeAfter, a.nextWake = a.nextWake, 0
 	p.Priority, a.nextPriority = a.nextPriority, message.Normal
 
+	// The pushes of a call are collected in a.call until the last one has arrived.
 	isOneOfSeveral := more || a.call != nil
 	if isOneOfSeveral {
 		a.call = append(a.call, p)
@@ -32,7 +33,7 @@ func (a *acceptedConn) handlePush(args [][]byte) error {
 	}
 
 	c := &forwardedCall{link: a, number: a.calls, pushes: a.call}
-	if c.pushes == nil {
+	if !isOneOfSeveral {
 		c.single[0] = p
 		c.pushes = c.single[:]
 	}
@@ -56,7 +57,7 @@ type forwardedCall struct {
 func (a *acceptedConn) startCall(c *forwardedCall) {
 	keys := a.links.cfg.Keys
 	if keys.IsFull() {
-		a.flush()
+		a.flush() // The sinks cannot make room until they are woken.
 		keys.AwaitRoom()
 	}
 	a.links.Stats.ForwardedIn.Add(int64(len(c.pushes)))
@@ -74,7 +75,9 @@ func (c *forwardedCall) sendResults(results []message.Result) {
 	q.mu.Lock()
 	for from := 0; from < len(results); from += maxBatch {
 		batch := results[from:min(from+maxBatch, len(results))]
-		b := resp.AppendPush(q.reserve(frameBytes+len(batch)*(wordsPerResult*maxDigits+bulkBytes)), 3+wordsPerResult*len(batch))
+		const headWords = 3 // receipts CALL FROM
+		b := q.reserve(frameBytes + len(batch)*(wordsPerResult*maxDigits+bulkBytes))
+		b = resp.AppendPush(b, headWords+wordsPerResult*len(batch))
 		b = append(b, "$8\r\nreceipts\r\n"...)
 		b = appendInt(b, int64(c.number))
 		b = appendInt(b, int64(from))
@@ -94,6 +97,7 @@ const (
 	storedBefore = 2 // a message with the same idempotency key was stored before
 )
 
+// appendResult appends the words MID STORED SUBSCRIBERS. An error or an answer replaces MID.
 func appendResult(b []byte, r *message.Result) []byte {
 	if r.Err != nil {
 		b = resp.AppendBulk(b, encodeError(r.Err))

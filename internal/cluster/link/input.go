@@ -71,6 +71,7 @@ func (in *input) next() ([][]byte, error) {
 func (in *input) fill() error {
 	in.growBuffer()
 	now := time.Now()
+	// Setting a deadline costs time, so a busy link keeps the old one until half of it has passed.
 	if in.deadline.Sub(now) < in.beat/(2*checksPerBeat) {
 		in.deadline = now.Add(in.beat / checksPerBeat)
 		in.conn.SetReadDeadline(in.deadline)
@@ -105,9 +106,11 @@ func (in *input) missedBeats() (n int, hasIncreased bool) {
 	return n, hasIncreased
 }
 
-// growBuffer moves the unparsed bytes to the start of the buffer, and resizes the buffer if needed.
+// growBuffer makes room for the next read. It moves the unparsed bytes to the start of the buffer.
+// The buffer doubles while a large frame arrives, and returns to its normal size once it is empty.
 func (in *input) growBuffer() {
-	left, limit := in.end-in.start, in.limits.MaxBytes+readBytes
+	left := in.end - in.start
+	limit := in.limits.MaxBytes + readBytes // room for the largest frame and one more read
 	canShrink := left == 0 && len(in.buf) != readBytes
 	isTooSmall := len(in.buf) < minRead
 	isMostlyFull := left > len(in.buf)/2

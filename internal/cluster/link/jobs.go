@@ -51,9 +51,9 @@ func (j *jobQueue) take() uint32 {
 	ref := j.queue[0]
 	j.queue = j.queue[1:]
 	if len(j.queue) == 0 {
-		j.queue = nil
+		j.queue = nil // Free the array.
 	}
-	if len(j.queue) == maxJobs {
+	if len(j.queue) == maxJobs { // The queue has just shrunk to its limit.
 		j.notFull.Broadcast()
 	}
 	return ref

@@ -185,10 +185,10 @@ func (cfg *Config) setDefaults() {
 // Run maintains the links until ctx ends. It then writes queued data for at most one second, closes
 // all links, ends the subscriptions that it made for other nodes, and waits for its goroutines.
 func (ls *Links) Run(ctx context.Context) error {
-	var wg, pool sync.WaitGroup
-	pool.Go(func() { ls.sink.runWorkers(ctx) })
+	var conns, workers sync.WaitGroup
+	workers.Go(func() { ls.sink.runWorkers(ctx) })
 	for ctx.Err() == nil {
-		ls.startPending(ctx, &wg)
+		ls.startPending(ctx, &conns)
 		select {
 		case <-ls.changed:
 		case <-ctx.Done():
@@ -202,9 +202,11 @@ func (ls *Links) Run(ctx context.Context) error {
 	for _, h := range pending {
 		h.conn.Close()
 	}
-	wg.Wait()
+
+	// The workers stop last, because a connection that ends gives them its subscriptions to undo.
+	conns.Wait()
 	ls.sink.jobs.close()
-	pool.Wait()
+	workers.Wait()
 	return nil
 }
 
@@ -234,6 +236,7 @@ func (ls *Links) SetPeers(peers []Peer) {
 	removed := maps.Clone(ls.peers)
 	for _, p := range peers {
 		delete(removed, p.Name)
+		// A removed peer that returns while its goroutine still runs gets its old Link back.
 		l := cmp.Or(ls.peers[p.Name], ls.leaving[p.Name])
 		if l == nil {
 			l = newLink(ls, p.Name)
@@ -261,7 +264,7 @@ func (ls *Links) stopFormerPeer(l *Link) bool {
 		return false
 	}
 	delete(ls.leaving, l.name)
-	ls.secrets.remember(l.name, nil)
+	ls.secrets.remember(l.name, nil) // Forget which secret it knew.
 	l.running = false
 	return true
 }

@@ -75,6 +75,7 @@ func (l *Link) recordBreak(addr string, err error) {
 	l.liveness.downSince = time.Now()
 	l.liveness.resetAddr = addr
 	if errors.Is(err, errSilent) {
+		// Only a closed or reset connection is a sign that the process has ended; see Ended.
 		l.liveness.resetAddr = ""
 	}
 	if errors.Is(err, ErrLeft) && !l.hello.Joined {

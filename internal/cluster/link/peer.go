@@ -101,11 +101,14 @@ func (l *Link) Err() error {
 	return l.err
 }
 
+// setAddrs sets the peer's addresses, and undoes a call of remove. It closes the connection if its
+// address is not among the new ones.
 func (l *Link) setAddrs(addrs []string) {
 	l.mu.Lock()
 	changed := l.removed || !slices.Equal(addrs, l.addrs)
 	l.addrs, l.removed = addrs, false
 	if changed {
+		// What happened at the old addresses says nothing about the new ones.
 		l.liveness = liveness{owner: l.liveness.owner, downSince: time.Now()}
 	}
 	l.mu.Unlock()
@@ -123,6 +126,7 @@ func (l *Link) setAddrs(addrs []string) {
 	sleep.Signal(l.changed)
 }
 
+// remove marks the node as no longer a peer. The connection stays until its pushes have results.
 func (l *Link) remove() {
 	l.mu.Lock()
 	l.removed = true
@@ -174,11 +178,12 @@ func (l *Link) run(ctx context.Context) {
 			if hasStopped := l.links.stopFormerPeer(l); hasStopped {
 				return
 			}
+			// The node has become a peer again since takeAddrs.
 		}
 
 		d, h, err := l.connect(ctx, addrs, &counter)
 		if err == nil {
-			counter.misses = l.serve(ctx, d, h)
+			counter.misses = l.serve(ctx, d, h) // This blocks until the link breaks.
 			counter.ticker.Reset(l.links.cfg.Beat)
 			retries = 0
 		} else {
@@ -220,16 +225,16 @@ type missCounter struct {
 // wait waits for the duration d or until ctx ends, and counts missed heartbeats meanwhile. It
 // returns early, with true, if the peer was removed, its addresses have changed, or it has dialled
 // this node.
-func (a *missCounter) wait(ctx context.Context, d time.Duration) (changed bool) {
+func (c *missCounter) wait(ctx context.Context, d time.Duration) (changed bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	for {
 		select {
-		case <-a.ticker.C:
-			a.countMiss()
-		case <-a.link.changed:
+		case <-c.ticker.C:
+			c.countMiss()
+		case <-c.link.changed:
 			return true
-		case <-a.link.redial:
+		case <-c.link.redial:
 			return true
 		case <-ctx.Done():
 			return false
@@ -239,29 +244,29 @@ func (a *missCounter) wait(ctx context.Context, d time.Duration) (changed bool) 
 	}
 }
 
-func (a *missCounter) countMiss() {
-	a.misses++
-	a.link.links.cfg.Handler.Missed(a.link.name, a.misses)
+func (c *missCounter) countMiss() {
+	c.misses++
+	c.link.links.cfg.Handler.Missed(c.link.name, c.misses)
 }
 
 // dialResult is the result of an attempt to reach a peer.
 type dialResult struct {
-	dialled *dialledConn
+	dialled *dialledConn // also set, but closed, if only the handshake has failed
 	hello   wireHello
 	err     error
 }
 
 // connect dials the peer's addresses in turn until a handshake succeeds. It counts missed
-// heartbeats meanwhile.
-func (l *Link) connect(ctx context.Context, addrs []string, a *missCounter) (*dialledConn, wireHello, error) {
+// heartbeats meanwhile, and gives up if the peer is removed or its addresses change.
+func (l *Link) connect(ctx context.Context, addrs []string, counter *missCounter) (*dialledConn, wireHello, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	end := make(chan dialResult, 1)
 	go func() { end <- l.dialAll(ctx, addrs) }() // the loop below always waits for this goroutine
 	for {
 		select {
-		case <-a.ticker.C:
-			a.countMiss()
+		case <-counter.ticker.C:
+			counter.countMiss()
 		case <-l.changed:
 			cancel()
 		case r := <-end:
@@ -363,7 +368,8 @@ func (l *Link) serve(ctx context.Context, d *dialledConn, h wireHello) (misses i
 	l.current.Store(d)
 	ls.everLinked.Store(true)
 
-	// The peer may have been removed or moved during the handshake.
+	// The peer may have been removed or moved during the handshake. This is checked after l.current
+	// is set, because from then on setAddrs and remove close the connection themselves.
 	if addrs, wanted := l.takeAddrs(); !wanted || !slices.Contains(addrs, d.addr) {
 		l.current.Store(nil)
 		d.in.conn.Close()

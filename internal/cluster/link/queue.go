@@ -50,8 +50,8 @@ type queue struct {
 	dirty bool // the queue is listed in sink.dirty; guarded by sink.dirtyMu
 }
 
-func (q *queue) init(c *chunkPool, taking func()) {
-	q.chunks, q.beforeTake, q.wake = c, taking, make(chan struct{}, 1)
+func (q *queue) init(c *chunkPool, beforeTake func()) {
+	q.chunks, q.beforeTake, q.wake = c, beforeTake, make(chan struct{}, 1)
 }
 
 // reserve returns a buffer to which a frame of about n bytes can be appended. The caller must hold
@@ -140,13 +140,19 @@ func (q *queue) send(kind byte, words ...string) {
 	q.unlockAndWake()
 }
 
+// wakeWriter wakes the writer. The caller must not hold mu.
+func (q *queue) wakeWriter() {
+	q.mu.Lock()
+	q.unlockAndWake()
+}
+
 // unlockAndWake unlocks mu and wakes the writer.
 func (q *queue) unlockAndWake() {
 	wake := q.asleep
 	q.asleep = false
 	q.mu.Unlock()
 	if wake {
-		q.wake <- struct{}{}
+		q.wake <- struct{}{} // This never blocks: only one caller finds q.asleep set in each sleep.
 	}
 }
 
@@ -176,7 +182,7 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 			ticks++
 		}
 		if ticks == idleTicks {
-			q.commit(append(q.reserve(len(beat)), beat...))
+			q.commit(append(q.reserve(len(beat)), beat...)) // The next round then ends the loop.
 		}
 	}
 
@@ -282,7 +288,7 @@ func writeChunks(conn net.Conn, view *net.Buffers, parts []chunk) error {
 	for _, c := range parts {
 		*view = append(*view, c.bytes)
 	}
-	left := *view
+	left := *view // WriteTo consumes its slice, and "view" must keep the array for the next call.
 	_, err := left.WriteTo(conn)
 	clear(*view)
 	return err

@@ -92,6 +92,7 @@ func (d *dialledConn) send(name string, words []string) {
 // link, and repeats its commands on the next connection.
 func (d *dialledConn) lockQueue() bool {
 	d.queue.mu.Lock()
+	// Pushes are refused above twice MaxQueueBytes (see checkCapacity), which leaves room for commands.
 	if d.queue.size <= 3*d.links.cfg.MaxQueueBytes {
 		return true
 	}
@@ -110,6 +111,7 @@ func (l *Link) sendCount(name, key string, n int) {
 	}
 }
 
+// sendCount queues a COUNT or PCOUNT command, or overwrites the number in one that is still queued.
 func (d *dialledConn) sendCount(name, key string, n int) {
 	digits := fmt.Sprintf("%0*d", countDigits, min(max(n, 0), 9_999_999_999))
 	if !d.lockQueue() {
@@ -123,6 +125,7 @@ func (d *dialledConn) sendCount(name, key string, n int) {
 		return
 	}
 	d.queue.addWords(commandFrame, name, key, digits)
+	// addWords puts the whole frame into the tail chunk, so the digits are at its end.
 	end := len(d.queue.tail.bytes) - len(crlf)
 	d.counts[target] = d.queue.tail.bytes[end-countDigits : end]
 }

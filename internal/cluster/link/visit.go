@@ -21,7 +21,8 @@ func (ls *Links) Visit(ctx context.Context, p Peer) (l *Link, closeLink func(), 
 	d := r.dialled
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		d.failAll(d.exchangeFrames(context.WithoutCancel(ctx), d.readLoop))
+		reason := d.exchangeFrames(context.WithoutCancel(ctx), d.readLoop)
+		d.failAll(reason)
 	})
 	return l, func() {
 		d.in.conn.Close()
@@ -43,7 +44,8 @@ func (a *acceptedConn) readRequests() error {
 		args, err := a.in.next()
 		switch {
 		case err != nil:
-		case args == nil:
+			return err
+		case args == nil: // No complete command is buffered.
 			err = a.in.fill()
 		case isVisitCommand(string(args[0])):
 			err = a.handleCommand(string(args[0]), args[1:])
