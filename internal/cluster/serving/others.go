@@ -61,6 +61,7 @@ func (l *Lease) read(ctx context.Context) error {
 	l.reading.Lock()
 	defer l.reading.Unlock()
 
+	// While this call waited for the lock, another one may have done its work, or have failed.
 	hasNewerRead := l.readAt.After(called)
 	hasFailedMeanwhile := l.readErr != nil && l.failedAt.After(called)
 	if hasNewerRead || hasFailedMeanwhile {
@@ -79,7 +80,7 @@ func (l *Lease) read(ctx context.Context) error {
 
 // readRecords reads the store once, and applies the records. The caller must hold l.reading.
 func (l *Lease) readRecords(ctx context.Context) error {
-	own := *l.id.Load()
+	ownID := *l.id.Load()
 	list, err := l.cfg.Store.ListLeases(ctx)
 	if err != nil {
 		return err
@@ -87,16 +88,19 @@ func (l *Lease) readRecords(ctx context.Context) error {
 	records := parseRecords(list.Leases)
 
 	// A process may have started between FindRunning and the first read.
-	if l.lastRead.IsZero() && l.firstRecords != nil {
+	isFirstRead, wasSearched := l.goodReadAt.IsZero(), l.firstRecords != nil
+	if isFirstRead && wasSearched {
 		l.noteRunning(records)
 	}
 
-	// Another process may have dropped the record, unless this one has ended it during the read.
-	isStillOwn := own == *l.id.Load()
-	if records[own].Ended && isStillOwn {
-		l.ends.Store(0)
+	// If the own record has ended, another process has dropped it and no longer counts on this one.
+	// The exception is a record that this process has ended during the read, which changes the ID.
+	isStillOwn := ownID == *l.id.Load()
+	if records[ownID].Ended && isStillOwn {
+		l.endNow()
 	}
 
+	// Keep only the records of other processes, and none that is left over.
 	for id, r := range records {
 		switch {
 		case r.Process.Instance == l.cfg.Self.Instance:
@@ -109,9 +113,9 @@ func (l *Lease) readRecords(ctx context.Context) error {
 		}
 	}
 
-	written := l.others.update(records, l.lastRead)
+	written := l.others.update(records, l.goodReadAt)
 	l.compareRules(written)
-	l.lastRead = l.readAt
+	l.goodReadAt = l.readAt
 	if l.cfg.OnCount != nil {
 		l.cfg.OnCount(len(l.others.all()) + 1)
 	}
@@ -125,8 +129,10 @@ func (l *Lease) isLeftOver(id string, r record) bool {
 		return false
 	}
 
-	// This process has just bound the sockets of that one, which must have crashed.
-	isReplaced := l.lastRead.IsZero() && r.Place == l.cfg.Place && id != l.foundRunning
+	// This process has just bound the sockets of that one, which must have crashed unless FindRunning
+	// has seen it write.
+	isFirstRead := l.goodReadAt.IsZero()
+	isReplaced := isFirstRead && r.Place == l.cfg.Place && id != l.foundRunning
 	// The store has returned to an older state.
 	isRestored := l.others.hasEnded(id, r)
 	return isReplaced || isRestored
@@ -139,7 +145,8 @@ func (l *Lease) HasOtherRules() bool {
 	return l.others.contains(func(e *entry) bool { return e.Rules != own })
 }
 
-// Refresh reads the records of the other processes.
+// Refresh reads the records of the other processes. The end of ctx does not cancel the read, because
+// concurrent calls share its result.
 func (l *Lease) Refresh(ctx context.Context) error { return l.read(context.WithoutCancel(ctx)) }
 
 // refreshUnlessFailing calls Refresh, unless the last renewal has failed. It reports whether it has

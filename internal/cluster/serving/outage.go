@@ -16,10 +16,10 @@ const Topic = "serving-lease"
 
 // Answer tells another process for how long this one will keep the record whose ID is the query.
 // The answer is empty if this process does not know the record. If the record is this process's
-// own, the question ends its lease. Answer is a cluster.InquiryHandler.
+// own, the question ends its lease. Answer is a peers.Handler.
 func (l *Lease) Answer(_ context.Context, id string) ([]string, error) {
 	if id == *l.id.Load() {
-		l.ends.Store(0) // The asking process has the store, and wants to drop this one's record.
+		l.endNow() // The asking process has the store, and wants to drop this one's record.
 		return nil, nil
 	}
 	if remaining, ok := l.others.remaining(id); ok {
@@ -37,8 +37,9 @@ func (l *Lease) extendDuringOutages(ctx context.Context) {
 	for sleep.For(ctx, l.interval/2) == nil {
 		asked := l.now()
 		left := time.Duration(l.ends.Load() - asked)
-		isOverdue := left < l.cfg.Timeout-2*l.interval
+		isOverdue := left < l.cfg.Timeout-2*l.interval // Two renewals are missing.
 		if left > 0 && isOverdue {
+			// The time counts from the question, because the answers may be delayed.
 			l.extend(asked + int64(l.askForTime(ctx)))
 		}
 	}
@@ -154,7 +155,8 @@ func mayHaveMajority(silent entry, votes []vote) bool {
 		}
 	}
 
-	// The silent process may ask processes that this one does not know, or the other way round.
+	// The silent process may ask processes that this one does not know, or the other way round. The
+	// two numbers of processes then differ, and each process of the difference is a case of doubt.
 	if !silent.isInherited {
 		knownToOnlyOne := max(silent.Peers, len(votes)) - min(silent.Peers, len(votes))
 		supporters += knownToOnlyOne

@@ -15,8 +15,10 @@ type periods []period
 
 type period struct{ from, to time.Time }
 
+// add adds a time that is not before the last one.
 func (p *periods) add(t time.Time) {
-	if t.Sub(p.last()) < periodMargin {
+	continuesLast := t.Sub(p.last()) < periodMargin // never true if p is empty
+	if continuesLast {
 		(*p)[len(*p)-1].to = t
 		return
 	}

@@ -48,7 +48,7 @@ func (l *Lease) FindRunning(ctx context.Context) {
 func (l *Lease) pollInterval() time.Duration { return l.interval / 8 }
 
 // noteRunning begins an overlap if another process has written one of the records since FindRunning
-// first read them.
+// first read them. That includes a new record, because counters begin at 1.
 func (l *Lease) noteRunning(records map[string]record) {
 	for id, r := range records {
 		if !r.Ended && r.Counter != l.firstRecords[id].Counter {
@@ -70,8 +70,9 @@ func (l *Lease) AwaitNotice(ctx context.Context) bool {
 		if isCurrent {
 			listed := l.others.snapshot()
 			noticed.update(listed)
-			if !slices.ContainsFunc(listed, noticed.isUnaware) {
-				return len(noticed.unaware) == 0 // A process whose record was dropped may still be running.
+			if mustWait := slices.ContainsFunc(listed, noticed.isUnaware); !mustWait {
+				// Any process that is still unaware has lost its record, but may be running.
+				return len(noticed.unaware) == 0
 			}
 		}
 
@@ -102,7 +103,7 @@ func (n notices) update(listed []record) {
 			n.unaware[instance] = true
 		}
 
-		isInCluster := r.Started == 0
+		isInCluster := r.Started == 0 // Only processes without a cluster are waited for.
 		hasWrittenTwice := r.Counter >= n.firstCounter[instance]+2
 		if isInCluster || hasWrittenTwice {
 			delete(n.unaware, instance)

@@ -23,11 +23,13 @@ type watchlist struct {
 	isOverlapping atomic.Bool
 }
 
+// ending describes a record that is known to have ended.
 type ending struct {
-	counter uint64 // of the last record
-	at      time.Time
+	counter uint64    // of the last record
+	at      time.Time // when the end was last seen
 }
 
+// entry is the last record of another process, and what this process has observed about it.
 type entry struct {
 	record
 	// silence is how long the counter has been seen to stand still while the store answered.
@@ -82,13 +84,12 @@ func (w *watchlist) isNewLocked(id string, r record) bool {
 func (w *watchlist) notePredecessor() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.seen = periods{{to: time.Now()}}
+	w.seen = periods{{from: time.Time{}, to: time.Now()}} // Its start is unknown.
 	w.isOverlapping.Store(true)
 }
 
-// age adds d to the silence of all records, and returns those whose leases must have ended. Calls
-// must be at least d apart. The first call may come right after a counter has changed, so it does
-// not count.
+// age adds d to the silence of all records, and returns those whose leases must have ended. It also
+// forgets the ended records that the store can no longer have. Calls must be at least d apart.
 func (w *watchlist) age(d time.Duration) map[string]entry {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -100,6 +101,7 @@ func (w *watchlist) age(d time.Duration) map[string]entry {
 			e.wasInactive = true
 		}
 
+		// The first call of age may have come right after the counter changed, so it does not count.
 		certainSilence := e.silence - d
 		if certainSilence >= e.Timeout {
 			silent[id] = *e
