@@ -16,7 +16,7 @@ func (s *session) requestTimeout() time.Duration { return s.r.timeout.Get() / 4 
 func (s *session) grantLease(ctx context.Context) error {
 	requestCtx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()
-	seconds := int64((s.r.cfg.Timeout + time.Second - 1) / time.Second)
+	seconds := int64((s.r.cfg.Timeout + time.Second - 1) / time.Second) // rounded up
 	lease, err := s.r.client.Grant(requestCtx, seconds)
 	if err != nil {
 		return err
@@ -40,14 +40,14 @@ func (s *session) renewLease(ctx context.Context) error {
 
 	secondsLeft, err := s.renewOnce(ctx)
 	if err != nil {
-		secondsLeft, err = s.renewOnce(ctx)
+		secondsLeft, err = s.renewOnce(ctx) // The client takes its servers in turn.
 	}
 	if err != nil {
 		return err
 	}
 
 	if secondsLeft <= 0 {
-		s.handleLostLease()
+		s.handleLostLease() // It needs the time of the previous renewal, so that is updated afterwards.
 	}
 	s.renewed = time.Now()
 	return nil
@@ -85,7 +85,7 @@ func (s *session) renewOnce(ctx context.Context) (seconds int64, err error) {
 
 // revokeLease revokes the lease if etcd is reachable.
 func (s *session) revokeLease() {
-	if s.lease == 0 {
+	if s.lease == clientv3.NoLease {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)

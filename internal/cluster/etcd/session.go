@@ -31,7 +31,7 @@ type session struct {
 	r        *Registry
 	reporter *registry.Reporter
 
-	lease   clientv3.LeaseID // the lease of this process; 0 if it has none
+	lease   clientv3.LeaseID // the lease of this process, or clientv3.NoLease
 	renewed time.Time        // when the lease was granted or last renewed
 
 	revision    int64 // revision of the last read
@@ -77,6 +77,7 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 	now, timeout := time.Now(), s.r.timeout.Get()
 	s.reporter.GracePeriod = timeout
 	s.reporter.MarkUp(now)
+	// This is also the interval of renewals. The jitter keeps the nodes from reading all at once.
 	readInterval := timeout/3 - rand.N(timeout/15)
 	if graceLeft := s.reporter.Update(now, s.nodes(keys)); graceLeft > 0 {
 		return min(graceLeft, readInterval)
@@ -111,7 +112,8 @@ func isTimeout(err error) bool {
 }
 
 // registerAndRead writes or removes this process's etcd key as requested by Join or Leave, and then
-// returns the etcd keys of all nodes.
+// returns the etcd keys of all nodes. It reads again after each change, until a read shows the
+// requested state or a request fails.
 func (s *session) registerAndRead(ctx context.Context) ([]entry, error) {
 	for {
 		keys, err := s.read(ctx)
@@ -132,7 +134,7 @@ func (s *session) registerAndRead(ctx context.Context) ([]entry, error) {
 func (s *session) applyRegistration(ctx context.Context, keys []entry) (changed bool, err error) {
 	data, done := s.r.registration.Pending()
 	if done == nil {
-		return false, nil
+		return false, nil // Nothing is requested.
 	}
 	if data != nil {
 		changed, err = s.ensureKey(ctx, keys, data)
@@ -150,7 +152,7 @@ func (s *session) applyRegistration(ctx context.Context, keys []entry) (changed 
 // again. It thus keeps its position in the creation order, and other nodes never see it disappear
 // unless etcd has expired the old lease.
 func (s *session) ensureKey(ctx context.Context, keys []entry, data []byte) (changed bool, err error) {
-	if s.lease == 0 {
+	if s.lease == clientv3.NoLease {
 		if err := s.grantLease(ctx); err != nil {
 			return false, err
 		}
@@ -164,7 +166,7 @@ func (s *session) ensureKey(ctx context.Context, keys []entry, data []byte) (cha
 	defer cancel()
 	_, err = s.r.client.Put(ctx, s.r.key, string(data), clientv3.WithLease(s.lease))
 	if errors.Is(err, rpctypes.ErrLeaseNotFound) {
-		s.lease = 0
+		s.lease = clientv3.NoLease // The lease has expired, so the next step requests another one.
 		return true, nil
 	}
 	return true, err
@@ -175,11 +177,11 @@ func (s *session) ensureKey(ctx context.Context, keys []entry, data []byte) (cha
 func (s *session) removeKey(ctx context.Context, keys []entry) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()
-	if s.lease != 0 {
+	if s.lease != clientv3.NoLease {
 		if _, err := s.r.client.Revoke(ctx, s.lease); err != nil && !errors.Is(err, rpctypes.ErrLeaseNotFound) {
 			return false, err
 		}
-		s.lease = 0
+		s.lease = clientv3.NoLease
 		return true, nil
 	}
 	for _, e := range keys {
@@ -200,7 +202,8 @@ func (s *session) startWatch() {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(context.Background()))
 	// Watch blocks until etcd confirms the watch, which it may never do. A watch that is cancelled
 	// closes its channel, and is then started again.
-	defer time.AfterFunc(s.requestTimeout(), cancel).Stop()
+	giveUp := time.AfterFunc(s.requestTimeout(), cancel)
+	defer giveUp.Stop()
 	s.watch = s.r.client.Watch(ctx, s.r.root, clientv3.WithPrefix(), clientv3.WithRev(s.revision+1))
 	s.cancelWatch = cancel
 }

@@ -43,7 +43,7 @@ func (m Machine) Advertise(admin []netip.AddrPort) ([]string, error) {
 		return remote, nil
 	case len(local) == 0:
 		return nil, errors.New("the node has no admin listener")
-	case m.StoreIP.IsGlobalUnicast():
+	case m.StoreIP.IsGlobalUnicast(): // This includes private addresses, but not loopback.
 		return nil, fmt.Errorf("this node reaches the store over the network, but nodes on other machines cannot reach its admin listener %s: "+
 			"set admin = :%d and api_keys; or, if all nodes run on this machine, set advertise_admin = %[1]s", local[0], admin[0].Port())
 	}
@@ -75,13 +75,13 @@ func (m Machine) ownIP() (netip.Addr, error) {
 }
 
 // checkAddresses returns an error if the advertised addresses show that self and a node that
-// registered before it cannot reach each other.
+// registered before it cannot reach each other. The processes are in the order of registration.
 func checkAddresses(self process, serving []process) error {
 	for _, other := range serving {
 		hasLoopback := isLoopback(self.Admin) || isLoopback(other.Admin)
 		switch {
 		case other.Self:
-			return nil
+			return nil // The remaining processes registered later, and check for themselves.
 		case other.host != self.host && hasLoopback:
 			return fmt.Errorf("%w: node %s is at %s on the machine %s, and this node is at %s on the machine %s, but a loopback address works only within a machine: "+
 				"set admin = :PORT and api_keys on all nodes", cluster.ErrNotReached, other.Name, other.Admin[0], other.host, self.Admin[0], self.host)

@@ -107,15 +107,16 @@ func (s *secrets) configure(secret, old string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.configured, s.configuredOld = secret, old
-	s.previous = ""
+	s.previous = "" // A former secret is accepted only until the next reload.
 	if secret != "" {
-		s.previous = s.stored
+		s.previous = s.stored // The other nodes may still use the store's secret.
 		s.current = secret
 		s.stored = ""
 	}
 	s.notify()
 }
 
+// notify passes on the secrets that links must accept. The caller must hold s.mu.
 func (s *secrets) notify() {
 	if s.onChange != nil {
 		s.onChange([]byte(s.current), []byte(cmp.Or(s.configuredOld, s.previous)))

@@ -52,9 +52,11 @@ func (s *session) run(ctx context.Context) {
 // reconcile brings the secret and this process's lease in the store up to date, and reports the
 // nodes. It returns the maximum delay until it must be called again.
 func (s *session) reconcile(ctx context.Context) time.Duration {
+	// The interval leaves time for several attempts to renew the lease before it expires.
 	started, interval := time.Now(), min(maxReadInterval, s.r.cfg.Timeout/6)
 	list, err := s.read(ctx)
-	// The read may have taken long, and a Join that was cancelled meanwhile must not begin a lease.
+	// The request is fetched after the read, which may have taken long, because a Join that was
+	// cancelled meanwhile must not begin a lease.
 	record, done := s.r.registration.Pending()
 	if err == nil {
 		list, err = s.synchronize(ctx, list, record)
@@ -74,7 +76,8 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 	s.isStandby = own >= 0 && !serving[own].Self
 	addressErr := checkAddresses(process{s.r.cfg.Node, s.r.cfg.Host}, serving)
 	s.r.addressErr.Store(&addressErr)
-	if done != nil && s.isAsRequested(list, record) {
+	hasRequest := done != nil
+	if hasRequest && s.isAsRequested(list, record) {
 		s.r.registration.MarkApplied(done)
 	}
 	s.reporter.Update(time.Now(), nodesOf(serving))
@@ -102,7 +105,9 @@ func (s *session) synchronize(ctx context.Context, list store.LeaseList, record 
 	if err := s.correctLease(ctx, list, record); err != nil {
 		return list, err
 	}
-	if offer != "" || !s.isAsRequested(list, record) {
+	// A mere renewal leaves the list as it is, and needs no second read.
+	mayHaveChanged := offer != "" || !s.isAsRequested(list, record)
+	if mayHaveChanged {
 		if list, err = s.read(ctx); err != nil {
 			return list, err
 		}
@@ -215,6 +220,7 @@ func (s *session) read(ctx context.Context) (list store.LeaseList, err error) {
 // call makes one request to the store. The timeout leaves time for another attempt, perhaps on
 // another server, before the lease expires.
 func (s *session) call(ctx context.Context, request func(context.Context) error) error {
+	// A quarter of the session timeout, but a short session gets up to half, to allow one second.
 	timeout := max(s.r.cfg.Timeout/4, min(s.r.cfg.Timeout/2, time.Second))
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -17,7 +17,8 @@ type Health struct {
 	lastErr   error     // the last error; may be nil
 }
 
-// NewHealth returns the Health of a registry that has not been reached yet.
+// NewHealth returns the Health of a registry that has not been reached yet. Failures before the
+// first MarkUp are not logged: a node that cannot join reports Err itself.
 func NewHealth(log *slog.Logger) *Health { return &Health{log: log, downSince: time.Now()} }
 
 // MarkDown records that the registry is unreachable.

@@ -26,8 +26,11 @@ func (c *Registration) set(data []byte) <-chan struct{} {
 	return done
 }
 
-// Pending returns the record to register and the channel to pass to MarkApplied. It returns nil,
-// nil if there is nothing to do.
+// Pending returns the record to register and the channel to pass to MarkApplied:
+//
+//	record, channel | the entry must exist; this lasts after MarkApplied, because it may get lost
+//	nil, channel    | the entry must be removed
+//	nil, nil        | nothing was requested, or the removal has been applied
 func (c *Registration) Pending() (data []byte, done chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -35,7 +35,8 @@ type Registry struct {
 	joined       bool  // this node has joined; ignored while another process uses its name
 	nameConflict error // non-nil while another process serves under this node's name
 	// nameHolder describes the other process that serves under this node's name. It is reported in
-	// place of this node while nameConflict is non-nil.
+	// place of this node while nameConflict is non-nil. A conflict begins with this node's entry in
+	// the list, and MarkAlive replaces that with what the other process announces over its link.
 	nameHolder cluster.Node
 }
 
@@ -51,7 +52,8 @@ func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
 		names := slices.Sorted(maps.Keys(r.listed))
 		return nil, fmt.Errorf("this node, %q, is not in the list of cluster.registry, which has %s: add it there, on all nodes, or set node to one of them", self.Name, strings.Join(names, ", "))
 	}
-	if self.Weight > 1 && self.Weight != own.Weight {
+	hasConfiguredWeight := self.Weight > 1 // The default of cluster.weight is 1.
+	if hasConfiguredWeight && self.Weight != own.Weight {
 		return nil, fmt.Errorf("cluster.weight is %d, but this node has the weight %d in cluster.registry: write %s=%s*%[1]d there, on all nodes", self.Weight, own.Weight, self.Name, own.Admin[0])
 	}
 	r.self = self
@@ -110,7 +112,7 @@ func (r *Registry) ListedAddrs() []string { return r.listed[r.self.Name].Admin }
 func (r *Registry) SetNameConflict(err error) (previous error) {
 	r.update(func() {
 		previous, r.nameConflict = r.nameConflict, err
-		if previous == nil {
+		if previous == nil { // Do not keep what the process of an earlier conflict has announced.
 			r.nameHolder = r.listed[r.self.Name]
 		}
 	})
@@ -131,14 +133,15 @@ func (r *Registry) MarkAlive(n cluster.Node) {
 	}
 	n.Admin, n.Self = listed.Admin, false
 	n.TCP, n.WS = slices.Clone(n.TCP), slices.Clone(n.WS)
-	if n.Name == r.self.Name {
+	if n.Name == r.self.Name { // n is the other process of a name conflict.
 		r.update(func() { r.nameHolder = n })
 		return
 	}
 	r.set(n.Name, &n)
 }
 
-// MarkDead records that the named node has missed three heartbeats or is leaving.
+// MarkDead records that the named node has missed three heartbeats or is leaving. It ignores this
+// node's own name, because only SetNameConflict ends a conflict.
 func (r *Registry) MarkDead(name string) {
 	if name != r.self.Name {
 		r.set(name, nil)

@@ -14,7 +14,7 @@ import (
 )
 
 // dialer connects the ZooKeeper client to the servers in turn. It resolves host names on every
-// dial, not just once.
+// dial, not just once. Its exported methods implement zk.HostProvider.
 type dialer struct {
 	timeout *registry.Timeout
 	tls     *tls.Config // nil disables TLS
@@ -47,7 +47,7 @@ func (d *dialer) Next() (server string, pause bool) {
 	server = d.servers[d.next%len(d.servers)]
 	pause = d.failures > 0 && d.failures%len(d.servers) == 0
 	d.next++
-	d.failures++
+	d.failures++ // The attempt counts as failed until Connected is called.
 	return server, pause
 }
 
@@ -68,6 +68,7 @@ func (d *dialer) resetFailures() {
 	d.mu.Unlock()
 }
 
+// dial connects to a server. It gives up after a third of the session timeout; see sessionConn.
 func (d *dialer) dial(network, addr string, timeout time.Duration) (net.Conn, error) {
 	dialer := &net.Dialer{Timeout: min(timeout, max(d.timeout.Get()/3, minSessionSetupTimeout))}
 	var conn net.Conn
@@ -135,10 +136,12 @@ const grantedTimeoutOffset = 8
 // Read reads from the connection, and records the granted timeout from the first response.
 func (c *sessionConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if len(c.head) < grantedTimeoutOffset+4 {
-		c.head = append(c.head, b[:min(n, grantedTimeoutOffset+4-len(c.head))]...)
-		if len(c.head) == grantedTimeoutOffset+4 {
-			c.timeout.SetGranted(time.Duration(int32(binary.BigEndian.Uint32(c.head[grantedTimeoutOffset:]))) * time.Millisecond)
+	const headBytes = grantedTimeoutOffset + 4 // The timeout is an int32.
+	if missing := headBytes - len(c.head); missing > 0 {
+		c.head = append(c.head, b[:min(n, missing)]...)
+		if len(c.head) == headBytes {
+			millis := int32(binary.BigEndian.Uint32(c.head[grantedTimeoutOffset:]))
+			c.timeout.SetGranted(time.Duration(millis) * time.Millisecond)
 		}
 	}
 	return n, err

@@ -54,7 +54,7 @@ func (s *session) stepRegistration(c *registration, allowed bool) (changed bool,
 	}
 
 	isSettled := err == nil && !changed
-	isWithheld := data != nil && !allowed
+	isWithheld := data != nil && !allowed // The caller keeps waiting until the znode is allowed.
 	if isSettled && !isWithheld {
 		c.MarkApplied(done)
 	}
@@ -135,6 +135,9 @@ func (s *session) createPersistent(dir string) error {
 	return err
 }
 
+// anyVersion makes ZooKeeper delete a znode whatever its version is.
+const anyVersion = -1
+
 // remove removes children of d. If d is this process's node and has no other children, it removes d
 // in the same transaction, so that no web process of gopush-cluster sees a node without a process.
 func (s *session) remove(d *dir, children []string) error {
@@ -142,14 +145,16 @@ func (s *session) remove(d *dir, children []string) error {
 	if d.path == s.r.node.dir && len(children) == len(d.children) {
 		var all []any
 		for _, child := range children {
-			all = append(all, &zk.DeleteRequest{Path: path.Join(d.path, child), Version: -1})
+			all = append(all, &zk.DeleteRequest{Path: path.Join(d.path, child), Version: anyVersion})
 		}
-		if _, err := s.conn.Multi(append(all, &zk.DeleteRequest{Path: d.path, Version: -1})...); err == nil {
+		all = append(all, &zk.DeleteRequest{Path: d.path, Version: anyVersion})
+		if _, err := s.conn.Multi(all...); err == nil {
 			return nil
 		}
+		// The transaction fails if, for example, another process has just registered under d.
 	}
 	for _, child := range children {
-		if err := s.conn.Delete(path.Join(d.path, child), -1); err != nil && !errors.Is(err, zk.ErrNoNode) {
+		if err := s.conn.Delete(path.Join(d.path, child), anyVersion); err != nil && !errors.Is(err, zk.ErrNoNode) {
 			return err
 		}
 	}
@@ -159,7 +164,7 @@ func (s *session) remove(d *dir, children []string) error {
 // removeEmpty tries to remove the znode of a node without processes. A failure is harmless for
 // gopush, which ignores empty nodes.
 func (s *session) removeEmpty(d *dir) {
-	if err := s.conn.Delete(d.path, -1); err != nil && !errors.Is(err, zk.ErrNoNode) && !errors.Is(err, zk.ErrNotEmpty) {
+	if err := s.conn.Delete(d.path, anyVersion); err != nil && !errors.Is(err, zk.ErrNoNode) && !errors.Is(err, zk.ErrNotEmpty) {
 		s.r.cfg.Log.Debug("node without processes stays in ZooKeeper", "path", d.path, "error", err)
 	}
 }

@@ -99,7 +99,7 @@ func (s *session) close() {
 func (s *session) handleEvent(e zk.Event) {
 	s.recordEvent(e)
 	switch {
-	case e.Type != zk.EventSession:
+	case e.Type != zk.EventSession: // A watch has fired, which needs only the wake-up.
 	case e.State == zk.StateExpired:
 		s.dialer.resetFailures()
 		s.r.cfg.Log.Info("lost the ZooKeeper session; starting a new session")
@@ -111,6 +111,7 @@ func (s *session) handleEvent(e zk.Event) {
 	s.r.requests.Wake()
 }
 
+// recordEvent stores an event for applyEvents and isRefusedPermanently.
 func (s *session) recordEvent(e zk.Event) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,6 +123,7 @@ func (s *session) recordEvent(e zk.Event) {
 	case e.State == zk.StateHasSession:
 		s.refused, s.reconnected = 0, true
 	case e.State == zk.StateConnected:
+		// A connection counts as refused until StateHasSession follows.
 		s.refused++
 		if s.refused == 1 {
 			s.firstRefusal = time.Now()
@@ -139,23 +141,23 @@ func (s *session) isRefusedPermanently() bool {
 // run calls session.reconcile periodically and after each wake-up, until ctx ends or the servers
 // refuse the session permanently.
 func (s *session) run(ctx context.Context, reporter *registry.Reporter) {
-	all := time.NewTimer(s.r.nextReread())
-	defer all.Stop()
-	again := time.NewTimer(0)
-	defer again.Stop()
+	reread := time.NewTimer(s.r.nextReread())
+	defer reread.Stop()
+	nextRound := time.NewTimer(0)
+	defer nextRound.Stop()
 	for ctx.Err() == nil && !s.isRefusedPermanently() {
 		select {
 		case <-ctx.Done():
 			return
-		case <-all.C:
+		case <-reread.C:
 			s.invalidateCaches()
-			all.Reset(s.r.nextReread())
+			reread.Reset(s.r.nextReread())
 		case <-s.r.requests.Woken():
 			sleep.For(ctx, debounceDelay)
-		case <-again.C:
+		case <-nextRound.C:
 		}
 		if wait := s.reconcile(reporter); wait > 0 {
-			again.Reset(wait)
+			nextRound.Reset(wait)
 		}
 	}
 }
@@ -177,7 +179,7 @@ func (s *session) reconcile(reporter *registry.Reporter) time.Duration {
 	if err != nil {
 		return s.handleError(err)
 	}
-	if s.denied {
+	if s.denied { // No event of the client reports that the permission is back.
 		s.denied = false
 		s.r.health.MarkUp()
 	}
@@ -189,12 +191,13 @@ func (s *session) reconcile(reporter *registry.Reporter) time.Duration {
 // no keys and cannot store messages. The MessageRPC registration is therefore added last, after the
 // nodes have been reported to the cluster, and is removed first.
 func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Duration, err error) {
+	const allowed, withheld = true, false
 	if !s.serves || !s.r.node.isWanted() {
-		if err := s.applyRegistration(s.r.message, false); err != nil {
+		if err := s.applyRegistration(s.r.message, withheld); err != nil {
 			return 0, err
 		}
 	}
-	if err := s.applyRegistration(s.r.node, true); err != nil {
+	if err := s.applyRegistration(s.r.node, allowed); err != nil {
 		return 0, err
 	}
 	nodes, err := s.nodes()
@@ -223,6 +226,8 @@ func shorterDelay(a, b time.Duration) time.Duration {
 	return min(a, b)
 }
 
+// handleError returns the delay before the next attempt. A denied permission makes the registry
+// unhealthy. Other errors do not, because handleEvent reports a lost connection.
 func (s *session) handleError(err error) time.Duration {
 	s.r.cfg.Log.Debug("reading ZooKeeper", "error", err)
 	if errors.Is(err, zk.ErrNoAuth) || errors.Is(err, zk.ErrAuthFailed) {

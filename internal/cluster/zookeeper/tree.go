@@ -28,8 +28,8 @@ type dir struct {
 
 // entry is the parsed content of a child znode.
 type entry struct {
-	owner int64 // ID of the owning session; 0 if the znode is not ephemeral
-	id    string
+	owner int64  // ID of the owning session; 0 if the znode is not ephemeral
+	id    string // ID of the process; "" for a process of gopush-cluster
 	// the process that this znode registers; set only if the parent is the znode of a node
 	process registry.Process
 	rpc     []string // MessageRPC addresses; set for message processes
@@ -46,12 +46,14 @@ func (s *session) dir(path string) *dir {
 	return d
 }
 
-// list reads the children of d if they may have changed. A missing znode has no children.
+// list reads the children of d if they may have changed, and watches them. A missing znode has no
+// children, and stays unwatched.
 func (s *session) list(d *dir) error {
 	if d.watched && !d.stale {
 		return nil
 	}
 	if d.watched {
+		// Read without a second watch first, because watches would pile up in the client.
 		children, stat, err := s.conn.Children(d.path)
 		slices.Sort(children)
 		isUnchanged := err == nil && stat.Czxid == d.czxid && slices.Equal(children, d.children)
@@ -74,13 +76,13 @@ func (s *session) list(d *dir) error {
 		return err
 	}
 	if d.czxid != stat.Czxid {
-		clear(d.data)
+		clear(d.data) // The znode is a new one, whose children may have the same names.
 	}
 	slices.Sort(children)
 	d.watched, d.stale = true, false
 	d.czxid = stat.Czxid
 	d.children = children
-	d.hadChildren = stat.Cversion > 0
+	d.hadChildren = stat.Cversion > 0 // Cversion counts the changes of the children.
 	for name := range d.data {
 		if _, found := slices.BinarySearch(children, name); !found {
 			delete(d.data, name)
