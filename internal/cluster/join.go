@@ -21,6 +21,7 @@ func (a *admission) Join(ctx context.Context) error {
 		return fmt.Errorf("join the cluster: %w", withCause(ctx.Err(), a.topology.Healthy()))
 	}
 
+	// This node tries until it is admitted, or until withdraw fails because ctx has ended.
 	for {
 		isAdmitted, err := a.register(ctx)
 		if err != nil {
@@ -46,7 +47,7 @@ func (a *admission) Join(ctx context.Context) error {
 // if other nodes that registered at the same time were admitted instead.
 func (a *admission) register(ctx context.Context) (isAdmitted bool, err error) {
 	isStatic := a.topology.list.isUsed()
-	onlyJoined := !isStatic
+	onlyJoined := !isStatic // A static list has all nodes, so one round of asking is enough.
 	if err := a.awaitAdmission(ctx, onlyJoined); err != nil {
 		return false, err
 	}
@@ -84,6 +85,7 @@ func (a *admission) withdraw(ctx context.Context) error {
 	return sleep.For(ctx, pause)
 }
 
+// withCause adds the reason, if there is one, to err.
 func withCause(err, reason error) error {
 	if reason != nil {
 		return fmt.Errorf("%w: %w", err, reason)
@@ -199,7 +201,7 @@ func (a *admission) checkAdmission(ctx context.Context, waited time.Duration, on
 		return ruling{outcome: askAgain}
 	}
 
-	// The owners that have refused this node may only be restarting.
+	// The owners that have refused this node may only be restarting, so it must not take over yet.
 	isAccepted := slices.ContainsFunc(others, vote.isOwnerAccepting)
 	if a.voters.isExcluded() && !isAccepted {
 		return ruling{outcome: askAgain}

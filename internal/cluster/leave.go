@@ -27,7 +27,8 @@ const (
 // this node, for at most maxLeaveWait. This node continues to relay messages to its own
 // subscribers.
 func (a *admission) Leave(ctx context.Context) error {
-	ownedKeys := a.topology.Joined()
+	wasOwner := a.topology.Joined()
+	// Unlike setAdmitted, this leaves acceptsForwarded set, so that late pushes are still answered.
 	a.topology.admitted.Store(false)
 	a.notAdmitted.Store(nil)
 	err := a.topology.registry.Leave(ctx)
@@ -40,7 +41,7 @@ func (a *admission) Leave(ctx context.Context) error {
 
 	ctx, cancel := context.WithTimeout(ctx, maxLeaveWait)
 	defer cancel()
-	if ownedKeys {
+	if wasOwner {
 		a.awaitOthersNotice(ctx)
 	}
 	a.awaitForwardingIdle(ctx)

@@ -19,7 +19,7 @@ type localKeys struct {
 	reachErrors reachErrors
 }
 
-// Attach implements link.Keys.
+// Attach implements link.Keys. It also tells Keys which sink represents the links.
 func (o *localKeys) Attach(s channel.Sink) channel.SinkID {
 	o.cluster.Keys.linkSink = o.Hub.Attach(s)
 	return o.cluster.Keys.linkSink

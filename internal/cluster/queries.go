@@ -16,9 +16,9 @@ import (
 // those tokens. The error names the nodes that could not be asked. It is a message.MissingNodes if
 // none of them is in the ring.
 func (k *Keys) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
-	n, err := k.Hub.Kick(ctx, key, tags...)
-	err = errors.Join(err, k.topology.view.Load().checkLinksUp())
-	var mu sync.Mutex
+	total, localErr := k.Hub.Kick(ctx, key, tags...)
+	ringErr := errors.Join(localErr, k.topology.view.Load().checkLinksUp())
+	var mu sync.Mutex // guards total and ringErr, which has the errors of this node and of the ring
 	ring := k.topology.view.Load().links
 	missing := k.peers.sendToAll(ctx, func(ctx context.Context, l *link.Link) error {
 		isInRing := ring[l.Name()] == l
@@ -28,16 +28,16 @@ func (k *Keys) Kick(ctx context.Context, key string, tags ...uint64) (int, error
 		closed, kickErr := l.Kick(ctx, key, tags...)
 		mu.Lock()
 		defer mu.Unlock()
-		n += closed
+		total += closed
 		if isInRing {
-			err = errors.Join(err, kickErr)
+			ringErr = errors.Join(ringErr, kickErr)
 		}
 		return kickErr
 	})
-	if err == nil && len(missing) > 0 {
-		err = message.MissingNodes(missing)
+	if ringErr == nil && len(missing) > 0 {
+		return total, message.MissingNodes(missing)
 	}
-	return n, err
+	return total, ringErr
 }
 
 // checkLinksUp returns an error that names the nodes in the ring whose link is down, or nil if all

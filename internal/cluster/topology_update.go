@@ -37,7 +37,8 @@ func (t *topology) handleRegistryReport(ctx context.Context, nodes []Node) {
 }
 
 // closeSilentLinks closes the silent links to the nodes that are not among the given ones. The
-// pushes on such a link must return before their keys move, or later pushes would overtake them.
+// pushes on such a link must return before their keys move, or later pushes would overtake them. An
+// empty list closes nothing, because updateView ignores it.
 func (t *topology) closeSilentLinks(ctx context.Context, nodes []Node) {
 	ctx, cancel := context.WithTimeout(ctx, t.beat)
 	defer cancel()
@@ -63,7 +64,7 @@ func (t *topology) setCrashed(names []string) {
 // An admitted node is added only if the registry has reported it.
 func (t *topology) applyAdmission(ctx context.Context) {
 	t.mu.Lock()
-	done := t.reportDone
+	done := t.reportDone // nil unless handleRegistryReport is waiting for links
 	if done == nil && len(t.registeredNodes()) > 0 {
 		t.updateView()
 	}
@@ -111,7 +112,8 @@ func (t *topology) updateView() {
 	t.replaceView(newView(nodes, peers, t.view.Load().crashed, t.links))
 }
 
-// replaceView installs v as the view. The caller must hold t.mu.
+// replaceView installs v as the view, and calls t.onChange if keys have moved. The caller must hold
+// t.mu.
 func (t *topology) replaceView(v *view) {
 	before := t.view.Load()
 	t.logChange(before, v)

@@ -28,6 +28,9 @@ type unlinkedOwners struct {
 }
 
 // poll reads the new messages of the keys that may belong to an unlinked node, until ctx ends.
+//
+// Each of the three events that the head of this file names makes a comparison of all channels due.
+// It stays due until it has succeeded, and is postponed while this process has no lease.
 func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 	if u.processes == nil {
 		return
@@ -39,9 +42,9 @@ func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 		now := time.Now()
 		u.watchNeverLinked()
 		mayLackReport := u.former.review(u.processes, now)
-		isAbsent := u.topology.Healthy() != nil && len(u.names()) > 0 // without the registry and a link
+		hasLostRegistryAndLink := u.topology.Healthy() != nil && len(u.names()) > 0
 		hasLostLease := !u.processes.IsHeldSince(lastPoll)
-		if mayLackReport || isAbsent || hasLostLease {
+		if mayLackReport || hasLostRegistryAndLink || hasLostLease {
 			mustCompareAll = true
 		}
 		lastPoll = now
@@ -49,7 +52,8 @@ func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 		mayServe := u.processes.Err() == nil
 		if mustCompareAll && mayServe {
 			err := hub.ResyncAll(ctx)
-			mustCompareAll = isAbsent || err != nil // An absence needs one more pass after its end.
+			// Messages may be missed until the registry or the link is back, so one more pass follows.
+			mustCompareAll = hasLostRegistryAndLink || err != nil
 		} else {
 			_ = hub.ResyncChanged(ctx, u.keys(hub))
 		}
@@ -75,6 +79,7 @@ func (u *unlinkedOwners) watchNeverLinked() {
 			continue
 		}
 		if last, _ := l.Hello(); last.Instance != p.Instance {
+			// The link has never had a Hello from this process.
 			u.former.noteNeverLinked(p.Instance)
 		}
 	}

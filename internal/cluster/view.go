@@ -57,7 +57,8 @@ func (v *view) isLinked(name string) bool {
 	return l != nil && l.Up()
 }
 
-// withKeys returns those of the given nodes that have not crashed.
+// withKeys returns those of the given nodes that have not crashed. This process always stays, even
+// if it has taken over the name of a crashed one.
 func (v *view) withKeys(nodes []Node) []Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Self && slices.Contains(v.crashed, n.Name) })
 }
@@ -87,7 +88,7 @@ func newView(nodes, peers []Node, crashed []string, links *link.Links) *view {
 	case len(peers) == 0:
 		v.ring = nil
 	case slices.Equal(ringNodes(peers), ringNodes(nodes)):
-		v.ring = v.fullRing
+		v.ring = v.fullRing // hasCometRing relies on the two pointers being equal.
 	default:
 		v.ring = ring.New(ringNodes(v.withKeys(peers)))
 	}

@@ -27,9 +27,11 @@ func (vs *voters) collect(ctx context.Context, onlyJoined bool) (all []vote) {
 	defer cancel()
 	others := vs.otherNodes()
 	all = make([]vote, len(others))
+	// onlyJoined is set only before this node registers, and never with a static list.
+	registeredFirst := onlyJoined
 	var wg sync.WaitGroup
 	for i, n := range others {
-		wg.Go(func() { all[i] = vs.requestVote(ctx, n.Name, onlyJoined) })
+		wg.Go(func() { all[i] = vs.requestVote(ctx, n.Name, registeredFirst) })
 	}
 	wg.Wait()
 	if onlyJoined {
@@ -51,10 +53,11 @@ func (vs *voters) otherNodes() (others []Node) {
 	return others
 }
 
-// requestVote asks the named node whether it accepts this node. The argument "registered" is true
-// if the named node is in the registry. If an untrusted certificate prevents the link, the named
-// node cannot say whether it owns keys. It is then assumed to own keys if it is registered.
-func (vs *voters) requestVote(ctx context.Context, name string, registered bool) vote {
+// requestVote asks the named node whether it accepts this node. The argument registeredFirst is true
+// if the named node is in the registry and this node is not yet. If an untrusted certificate
+// prevents the link, the named node cannot say whether it owns keys. It is then assumed to own keys
+// if it has registered first.
+func (vs *voters) requestVote(ctx context.Context, name string, registeredFirst bool) vote {
 	l := vs.links.To(name)
 	if l == nil {
 		return vote{name: name, status: voteSilent}
@@ -64,9 +67,9 @@ func (vs *voters) requestVote(ctx context.Context, name string, registered bool)
 	}
 
 	// If expired certificates prevent the link, the other node normally counts as absent, so that
-	// this node can start without it. That does not apply to a registered node: it is serving, and
-	// this node would only take keys away from it.
-	if l.Expired() && !registered {
+	// this node can start without it. That does not apply to a node that has registered first: it is
+	// serving, and this node would only take keys away from it.
+	if l.Expired() && !registeredFirst {
 		return vote{name: name, status: voteAbsent}
 	}
 
@@ -77,7 +80,7 @@ func (vs *voters) requestVote(ctx context.Context, name string, registered bool)
 		if l.RefusedByExcludedNode() && !vs.isExcluded() {
 			return vote{name: name, status: voteAbsent}
 		}
-		isAssumedOwner := registered && l.Untrusted()
+		isAssumedOwner := registeredFirst && l.Untrusted()
 		return refusingVote(name, joined || isAssumedOwner, reason)
 	}
 

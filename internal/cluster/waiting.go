@@ -156,21 +156,22 @@ func (k *Keys) runWaiting(ctx context.Context) {
 	var refresh pace.Throttle
 	for ctx.Err() == nil {
 		queue = k.waiting.takeArrived(queue)
-		v, before := k.topology.view.Load(), len(queue)
+		v, waitingBefore := k.topology.view.Load(), len(queue)
 		if slices.ContainsFunc(queue, func(p *ownerBatch) bool { return p.hasMovedUnstored(v) }) {
-			k.awaitSettled(ctx, v)
+			k.awaitSettled(ctx, v) // The head of settling.go has the reason.
 			queue = k.waiting.takeArrived(queue)
 		}
 
 		queue = k.releaseWaiting(v, queue)
+		// If some batches were released and others remain, the next pass follows without a pause.
 		switch {
 		case len(queue) == 0:
-			queue = nil
+			queue = nil // Free the array.
 			select {
 			case <-k.waiting.added:
 			case <-ctx.Done():
 			}
-		case len(queue) == before: // No batch could be released.
+		case len(queue) == waitingBefore: // No batch could be released.
 			if refresh.Allow(waitingRefreshInterval) {
 				k.topology.refreshRegistry()
 			}
@@ -218,6 +219,7 @@ func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch) (stillWaiting []*own
 			continue
 		}
 
+		// The batch has been released. A full hub must drain before it gets the next one.
 		if k.IsFull() {
 			k.Flush(posted)
 			k.AwaitRoom()
@@ -246,7 +248,7 @@ func splitAgain(v *view, queue []*ownerBatch) []*ownerBatch {
 	all := make([]*ownerBatch, 0, len(queue))
 	for _, p := range queue {
 		parts := p.splitByOwner(v)
-		p.remaining.Add(int32(len(parts)) - 1)
+		p.remaining.Add(int32(len(parts)) - 1) // The call now waits for the parts instead of p.
 		all = append(all, parts...)
 	}
 	return all
@@ -259,6 +261,7 @@ func (k *Keys) release(p *ownerBatch, err error) (posted channel.SinkSet) {
 	for i := range p.pushes {
 		keys[i] = p.pushes[i].Key
 	}
+	// New pushes to these keys may pass only afterwards, or they would overtake those of p.
 	defer k.waiting.remove(keys, bytes)
 	if err != nil {
 		return k.fail(p, err)
