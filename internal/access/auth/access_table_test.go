@@ -65,6 +65,12 @@ func TestOpeningsNameTheWidestGroupThatGainsAccess(t *testing.T) {
 		after.PersonalPrefix = "#"
 		expect(t, "personal keys", after.Openings(before), want)
 	}
+
+	// The server subscribes a user only on some protocols, so the user gains access on the others.
+	before = newAccess(false, ns{Prefix: "#", Subscribe: namespace.Token})
+	after = *newAccess(false, ns{Prefix: "#", Subscribe: users})
+	before.PersonalPrefix, after.PersonalPrefix = "#", "#"
+	expect(t, "a personal key that needed a token", after.Openings(before), opening("#", "the user whose personal key it is"))
 }
 
 func TestClosedPrefixesAreFound(t *testing.T) {
