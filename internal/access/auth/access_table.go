@@ -85,9 +85,11 @@ func (a *Access) prefixes() []string {
 type sampleReader struct {
 	description string
 	client      Query  // has no Action and no Key
-	before      string // the start of the key, before the prefix
-	after       string // the end of the key, after the prefix
-	isUnknown   bool   // the key ends with the former separator, so it has named a namespace
+	keyStart    string // the start of the key, before the prefix
+	keyEnd      string // the end of the key, after the prefix
+	// isUnknown appends the separator of the old settings to the key. With those settings, the key
+	// then names a namespace that does not exist.
+	isUnknown bool
 }
 
 // sampleName is a user ID and the end of a key. No configured prefix contains a zero byte.
@@ -95,14 +97,14 @@ const sampleName = "\x00"
 
 // sampleReaders lists the widest groups first. It is never changed.
 var sampleReaders = [...]sampleReader{
-	{description: "every client", after: sampleName},
-	{description: "every user", after: sampleName, client: Query{User: "other"}},
-	{description: "clients with a token for the key", after: sampleName, client: Query{User: "other", Proof: message.TokenProof}},
-	{description: "the user whose personal key it is", after: sampleName, client: Query{User: sampleName}},
-	{description: "every user, in keys whose namespace does not exist", after: sampleName, isUnknown: true, client: Query{User: "other"}},
-	{description: "other users than those that a key names after #", after: sampleName + "#owner", client: Query{User: "other"}},
-	{description: "the users that a key names after #", after: sampleName + "#owner", client: Query{User: "owner"}},
-	{description: "clients without a token, in keys that begin with $", before: privateMarker, after: sampleName, client: Query{User: "other"}},
+	{description: "every client", keyEnd: sampleName},
+	{description: "every user", keyEnd: sampleName, client: Query{User: "other"}},
+	{description: "clients with a token for the key", keyEnd: sampleName, client: Query{User: "other", Proof: message.TokenProof}},
+	{description: "the user whose personal key it is", keyEnd: sampleName, client: Query{User: sampleName}},
+	{description: "every user, in keys whose namespace does not exist", keyEnd: sampleName, isUnknown: true, client: Query{User: "other"}},
+	{description: "other users than those that a key names after #", keyEnd: sampleName + "#owner", client: Query{User: "other"}},
+	{description: "the users that a key names after #", keyEnd: sampleName + "#owner", client: Query{User: "owner"}},
+	{description: "clients without a token, in keys that begin with $", keyStart: privateMarker, keyEnd: sampleName, client: Query{User: "other"}},
 }
 
 // gainsAccess reports whether the change from old to next opens the keys of prefix to s, on any
@@ -110,14 +112,14 @@ var sampleReaders = [...]sampleReader{
 func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
 	q := s.client
 	q.IsConnected = q.User != ""
-	q.Key = s.before + prefix + s.after
+	q.Key = s.keyStart + prefix + s.keyEnd
 	if s.isUnknown {
 		q.Key += old.Namespaces.Separator()
 	}
 
-	// A marker before the prefix may move the key into another namespace. The empty prefix still
-	// covers that key.
-	hasLeftPrefix := s.before != "" && next.Namespaces.For(q.Key) != next.Namespaces.For(prefix)
+	// A marker before the prefix may move the key into another namespace, so that the key says
+	// nothing about this prefix. Only the empty prefix covers every key.
+	hasLeftPrefix := s.keyStart != "" && next.Namespaces.For(q.Key) != next.Namespaces.For(prefix)
 	if hasLeftPrefix && prefix != "" {
 		return false
 	}
@@ -134,7 +136,8 @@ func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
 // decideRead returns Denied, AskBackend or Allowed for a client that wants the stored messages of a
 // key in any way. It ignores the Action of q.
 func (a *Access) decideRead(q Query) Verdict {
-	// The server subscribes the client, whatever the namespace says.
+	// The server subscribes the client, whatever the namespace says. It does so only for clients
+	// that identify themselves once, which are those with q.WithRules.
 	if a.isSubscribedByServer(q) && q.WithRules && a.MayResume(q, false, nil) {
 		return Allowed
 	}

@@ -29,9 +29,9 @@ func (a *Access) appKey(key string) (isOwned, isPrivate bool) {
 	return a.Apps.OwnsKey(key)
 }
 
-// isPrivate reports whether only clients with a token for key may use it, whatever its namespace
-// says.
-func (a *Access) isPrivate(key string) bool {
+// isPrivateToApp reports whether key is a private channel of an app. Only clients with a token for
+// such a key may use it, whatever its namespace says.
+func (a *Access) isPrivateToApp(key string) bool {
 	_, isPrivate := a.appKey(key)
 	return isPrivate
 }
@@ -39,6 +39,11 @@ func (a *Access) isPrivate(key string) bool {
 // isHiddenByApp reports whether q needs a token because its key belongs to an app. The members of
 // even a public channel include the app's signed-in users, so only a namespace within the app's
 // prefix can show them to other clients.
+//
+//	Key of an app   Action      Needs a token
+//	private         any         yes
+//	public          Presence    unless the permission comes from a prefix within the app
+//	public          any other   no
 func (a *Access) isHiddenByApp(q Query, permission namespace.Permission) bool {
 	isOwned, isPrivate := a.appKey(q.Key)
 	if isOwned && !isPrivate && q.Action == Presence {

@@ -58,6 +58,8 @@ func (k *APIKeys) Find(secret string) *APIKey {
 
 // FindHash is like Find, but takes the SHA-256 hash of the secret, which callers can safely keep.
 func (k *APIKeys) FindHash(hash [sha256.Size]byte) (found *APIKey) {
+	// The loop continues after a match, so that its time reveals nothing. The last match wins,
+	// which is the API key that With has added last.
 	for i := range k.Len() {
 		if subtle.ConstantTimeCompare(hash[:], k.keys[i].hash[:]) == 1 {
 			found = k.keys[i]

@@ -83,6 +83,7 @@ func (j *JWT) ConnectionCredential(c *Connection) message.Credential {
 // the given time, or without a limit if that time is zero. The result ends no later than the
 // credential that the client has sent, which may be the zero value.
 func (j *JWT) AnswerCredential(sent message.Credential, expires time.Time) message.Credential {
+	// An answer stays bare however often it is renewed, because the client has still sent nothing.
 	kind := message.HookAnswer
 	if sent.Kind == message.NoCredential || sent.Kind == message.BareHookAnswer {
 		kind = message.BareHookAnswer
@@ -110,9 +111,9 @@ func (j *JWT) newCredential(kind message.CredentialKind, signer message.Signer, 
 	return c
 }
 
-// Confirm checks the expiry and the signer of c again, and updates the time until its next check.
-// It fails with ErrExpired or ErrWithdrawn. It does not block, so it returns a registered token
-// unchanged.
+// Confirm checks the expiry and the signer of c again, and shortens c.RecheckIn to the time that is
+// left. It fails with ErrExpired or ErrWithdrawn. It does not ask the store, so it returns a
+// registered token unchanged: such a credential has neither an expiry nor a signer.
 func (j *JWT) Confirm(c message.Credential) (message.Credential, error) {
 	if c.Expires != 0 {
 		left := time.Unix(c.Expires, 0).Sub(j.now())

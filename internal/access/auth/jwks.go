@@ -154,7 +154,10 @@ func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 	hash := sha256.Sum256(append([]byte(t.signed), t.signature...))
 
 	s.mu.Lock()
-	isFetchedSinceMiss := s.fetchesEnded > s.noteMiss(hash)
+	// Fetches never overlap. So if more have ended than had begun at the first miss, a whole fetch
+	// has taken place since then.
+	startedBeforeMiss := s.noteMiss(hash)
+	isFetchedSinceMiss := s.fetchesEnded > startedBeforeMiss
 	inProgress := s.fetching
 	startsFetch := inProgress == nil && s.passRateLimit()
 	if startsFetch {
@@ -195,6 +198,8 @@ func (s *jwks) noteMiss(hash [sha256.Size]byte) uint64 {
 // reports whether it did. The caller holds s.mu.
 func (s *jwks) passRateLimit() bool {
 	now := s.now()
+	// Each recent fetch has put rateLimitTime one jwksPause further ahead. With this fetch, there
+	// may be at most jwksBurst of them.
 	if s.rateLimitTime.Sub(now) > (jwksBurst-1)*jwksPause {
 		return false
 	}
@@ -229,6 +234,8 @@ func (s *jwks) fetch(ctx context.Context) {
 	}
 	s.mu.Unlock()
 
+	// The fetch counts as in progress until onFetch has returned, so that the waiting callers see
+	// its effects. The lock must be free meanwhile, because onFetch reads the keys.
 	s.onFetch()
 
 	s.mu.Lock()

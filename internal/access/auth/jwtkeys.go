@@ -25,8 +25,9 @@ type jwtKeys struct {
 
 func (k *jwtKeys) hasAny() bool { return len(k.local) > 0 || k.hasPublic || k.remote != nil }
 
-// newKeyPair reads the keys of cfg, and those of cfg.Subscriptions.
-func (j *JWT) newKeyPair(cfg JWTConfig) (keys, separate *jwtKeys, err error) {
+// newKeysOfBoth reads the keys of cfg for j, and those of cfg.Subscriptions for j.separate. Without
+// cfg.Subscriptions, the second result has no keys.
+func (j *JWT) newKeysOfBoth(cfg JWTConfig) (keys, separate *jwtKeys, err error) {
 	if keys, err = j.newKeys(cfg); err != nil {
 		return nil, nil, fmt.Errorf("jwt.public_key: %w", err)
 	}
@@ -76,7 +77,7 @@ func (j *JWT) keySetAt(url string) *jwks {
 // seconds. Clients whose signing keys are in both the old and the new set thus stay connected. If
 // the URL is unchanged, Run fetches the set again soon.
 func (j *JWT) Replace(ctx context.Context, cfg JWTConfig) error {
-	keys, separateKeys, err := j.newKeyPair(cfg)
+	keys, separateKeys, err := j.newKeysOfBoth(cfg)
 	if err != nil {
 		return err
 	}
@@ -95,7 +96,7 @@ func (j *JWT) prefetch(ctx context.Context, keys *jwtKeys) {
 	if keys.remote == j.keys.Load().remote {
 		keys.remote.invalidate()
 	} else {
-		keys.remote.refresh(ctx, 0)
+		keys.remote.refresh(ctx, 0) // The interval 0 makes the fetch due now.
 	}
 }
 

@@ -28,6 +28,7 @@ const (
 // namespace.MarkersDefault. The last two parameters are the results of Access.permissionFor.
 func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespace.Permission, hasMarkers bool) marker {
 	// With a separator, "$inbox:a#7" has the policy of "inbox:", but its marker "$" still applies.
+	// That marker is the only reason why a key may not begin with the prefix of its policy.
 	isMarkedPersonalKey := policy.IsPersonal && !strings.HasPrefix(q.Key, policy.PersonalFrom.Prefix)
 	if isMarkedPersonalKey && !a.IgnoreMarkers {
 		return excluded
@@ -44,6 +45,7 @@ func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespa
 	if !hasMarkers {
 		return unmarked
 	}
+	// A prefix that begins with "$" is meant for the marked keys, so its permission holds for them.
 	if strings.HasPrefix(q.Key, privateMarker) && !strings.HasPrefix(permission.Prefix, privateMarker) {
 		return excluded
 	}

@@ -23,8 +23,11 @@ const noOwnerText = "its namespace sets personal or require_owner, so the key mu
 //	orders:#ada                  subscribe = users                    no
 //	pusher:1:#server-to-user-7   a Pusher app                         no
 //
+// A category is one of several inboxes of a user, such as "inbox:likes#ada".
+//
 // OwnerOf does not block, and allocates only for the user of an app.
 func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
+	// Every key with an owner has a "#", and namedUser and soleSubscriber rely on that.
 	if strings.IndexByte(key, usersMarker) < 0 {
 		return "", false
 	}
@@ -38,6 +41,7 @@ func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
 		}
 	}
 
+	// The operator has probably forgotten to declare this category, so it belongs to its user too.
 	if a.IsUndeclaredCategory(key) && a.isBesideCategories(key) {
 		return namedUser(key), false
 	}
@@ -80,6 +84,7 @@ func (a *Access) IsDeclaredShared(key string) bool {
 func (a *Access) personalOwner(key string) (user string, isPersonal bool) {
 	policy := a.Namespaces.For(key)
 	if policy.IsPersonal {
+		// The user begins after the first "#", because a user's ID may contain further ones.
 		_, user, isPersonal = strings.Cut(key, "#")
 		return user, isPersonal
 	}
@@ -109,7 +114,8 @@ func (a *Access) OwnershipRules() string {
 		if owner != "" {
 			owned = append(owned, prefix)
 		}
-		// This includes the shared namespaces that are exceptions to a shorter prefix.
+		// This includes the shared namespaces that are exceptions to a shorter prefix. The prefixes
+		// come in byte order, so such a shorter prefix is already in the list.
 		if hasAnyPrefix(prefix, owned) {
 			fmt.Fprintf(&rules, "%q: %q %t %t %q\n", prefix, owner, isPersonal, policy.IsInbox, a.Namespaces.Separator())
 		}
@@ -130,6 +136,7 @@ func (a *Access) KeptPrefixes() (prefixes []string) {
 	for prefix, policy := range a.Namespaces.All() {
 		key := prefix + sampleSuffix
 		owner, _ := a.OwnerOf(key)
+		// The key passes require_owner, because it names a user, but it does not belong to that user.
 		isKept := policy.RequiresOwner && owner == "" && !a.LacksOwner(key)
 		if isKept && !hasAnyPrefix(prefix, prefixes) {
 			prefixes = append(prefixes, prefix)

@@ -10,7 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Trusts reports whether the tokens of s are still accepted. It never waits for I/O.
+// Trusts reports whether the tokens of s are still accepted. It never waits for I/O. j may be nil,
+// and then trusts no signer.
 func (j *JWT) Trusts(s message.Signer) bool { return j != nil && j.signersOf(s).trusts(s) }
 
 // IsWithdrawn reports whether a credential with the signer s has lost its basis. That never happens
@@ -25,7 +26,8 @@ func signingKeyID(fingerprint [sha256.Size]byte) SigningKeyID {
 	return SigningKeyID(message.TagOf(fingerprint))
 }
 
-// SigningKeyOf returns the signing key of a signer, or 0 if that signer is not trusted.
+// SigningKeyOf returns the signing key of a signer, or 0 if that signer is not trusted. j must not
+// be nil.
 func (j *JWT) SigningKeyOf(signer message.Signer) SigningKeyID {
 	s := j.signersOf(signer)
 	s.mu.RLock()
@@ -36,7 +38,7 @@ func (j *JWT) SigningKeyOf(signer message.Signer) SigningKeyID {
 	return 0
 }
 
-// HasSigningKey reports whether the given key is still accepted.
+// HasSigningKey reports whether the given key is still accepted. j must not be nil.
 func (j *JWT) HasSigningKey(id SigningKeyID) bool {
 	return j.signers.accepts(id) || j.separate.signers.accepts(id)
 }
@@ -47,13 +49,13 @@ func (s *signers) accepts(id SigningKeyID) bool {
 	return slices.ContainsFunc(s.accepted, func(key jwtkey.Key) bool { return signingKeyID(key.Fingerprint) == id })
 }
 
-// firstSeparateSigner is below the Signers of the tokens that JWTConfig.Subscriptions verifies, and
-// above all other Signers.
-const firstSeparateSigner message.Signer = 1 << 31
+// separateSignerBase divides the Signers into two ranges, and is never assigned itself. The Signers
+// above it belong to the tokens that JWTConfig.Subscriptions verifies.
+const separateSignerBase message.Signer = 1 << 31
 
 // signersOf returns the table that has assigned s.
 func (j *JWT) signersOf(s message.Signer) *signers {
-	if s > firstSeparateSigner {
+	if s > separateSignerBase {
 		return &j.separate.signers
 	}
 	return &j.signers
@@ -93,10 +95,11 @@ type signers struct {
 	known []jwtkey.Key
 	// signing keys that were removed, newest first; never modified in place
 	withdrawn        []jwtkey.Key
-	audience, issuer string
-	byID             map[string]message.Signer
-	origins          map[message.Signer]*origin
-	last             message.Signer
+	audience, issuer string // the required values of the claims; empty accepts any value
+
+	byID    map[string]message.Signer  // by origin.id
+	origins map[message.Signer]*origin // has exactly the signers that are trusted
+	last    message.Signer             // the highest number that has been assigned
 }
 
 // signerFor returns the Signer for the origin o, or an error if tokens of that origin are not
@@ -117,6 +120,7 @@ func (s *signers) signerFor(o *origin) (message.Signer, error) {
 	}
 	if len(s.origins) >= maxOrigins {
 		// The table is full, so the token shares the signer of the configured issuer and audience.
+		// That signer is added even now, because there is only one for each key and algorithm.
 		o = &origin{key: o.key, algorithm: o.algorithm, issuer: s.issuer, audience: []string{s.audience}}
 		name = o.id()
 	}

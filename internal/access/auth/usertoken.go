@@ -62,7 +62,8 @@ func bearerOf(token string) *message.Bearer {
 	return &message.Bearer{User: string(user), IssuedAt: issuedAt}
 }
 
-// admitRegistered checks a registered token, and adds the user that it names to the result.
+// admitRegistered checks a registered token, and adds the user that it names to the result. It
+// works without AcceptJWTs, because the methods of t.jwt that it calls accept nil.
 func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.Credential, error) {
 	bearer := bearerOf(token)
 	if bearer == nil && len(token) > MaxTokenBytes {
@@ -71,7 +72,7 @@ func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (messag
 	if bearer != nil && t.jwt.isAppUser(bearer.User) {
 		return message.Credential{}, ErrAppUser
 	}
-	// This check comes first, so that attempts to use a revoked token do not renew it.
+	// This check precedes lookUp, so that attempts to use a revoked token do not renew it.
 	if bearer != nil && t.jwt.isRevoked(bearer.User, bearer.IssuedAt) {
 		return message.Credential{}, userError{ErrRevoked, bearer.User}
 	}

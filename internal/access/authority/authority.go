@@ -36,7 +36,8 @@ import (
 )
 
 // ErrAsk means that a hook must decide about a request: the publish hook for grant.Publish, and
-// otherwise the subscribe hook. To a caller that cannot ask, it is a refusal.
+// otherwise the subscribe hook. To a caller that cannot ask, it is a refusal. So it has the text of
+// auth.ErrNotAllowed and wraps that error, but is a value of its own, which == tells apart.
 var ErrAsk = fmt.Errorf("%w", auth.ErrNotAllowed)
 
 // ErrVisitor refuses grant.SharedGroups to a client that may otherwise read the key.
@@ -71,6 +72,8 @@ func (a *Authority) Grant(r grant.Request) (grant.Grant, error) {
 	if user := r.Credential.User(); user != "" && a.IsBanned(user, r.Credential.Bearer.IssuedAt) {
 		return grant.Grant{}, auth.ErrRevoked
 	}
+	// A client can have two JWTs: r.Signer belongs to the token of its connection, and Confirm
+	// checks its credential for the key.
 	if a.JWT.IsWithdrawn(r.Signer) {
 		return grant.Grant{}, auth.ErrWithdrawn
 	}
@@ -110,7 +113,8 @@ func (a *Authority) Grant(r grant.Request) (grant.Grant, error) {
 	return grant.New(a, r), nil
 }
 
-// isVisitor reports whether r has no registered token, although the node has auth = token.
+// isVisitor reports whether r has no registered token, although the node has auth = token. Such a
+// client may be any visitor of a public page.
 func (a *Authority) isVisitor(r *grant.Request) bool {
 	return !r.Credential.IsRegistered() && !a.Access().OpenByDefault
 }
@@ -185,6 +189,7 @@ func (a *Authority) Ask(ctx context.Context, r grant.Request, q Question) (grant
 // Approve asks the publish hook about a message of the client of r. It returns an error unless the
 // hook accepts the message, and the client may publish both before and after the call.
 func (a *Authority) Approve(ctx context.Context, r grant.Request, from hooks.Caller, data []byte) (hooks.Published, error) {
+	// With IsApproved, Grant accepts a request that needs the hook, which is then asked below.
 	r.IsApproved = true
 	g, err := a.Grant(r)
 	if err != nil {

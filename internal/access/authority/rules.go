@@ -35,7 +35,7 @@ func (a *Authority) UsesToken(r grant.Request) bool {
 // no access.
 func (a *Authority) MayResume(r grant.Request) bool {
 	access := a.Access()
-	if mayResume(access, r) {
+	if mayResumeByKindOfClient(access, r) {
 		return true
 	}
 
@@ -44,18 +44,20 @@ func (a *Authority) MayResume(r grant.Request) bool {
 	return access.Namespaces.For(r.Key).Resume == namespace.ResumeDefault && decide(access, &r, auth.History) == auth.Allowed
 }
 
-// mayResume applies auth.Access.MayResume, with what the kind of client can ask for and override.
-func mayResume(access *auth.Access, r grant.Request) bool {
+// mayResumeByKindOfClient applies auth.Access.MayResume, with what the kind of client can ask for
+// and override.
+func mayResumeByKindOfClient(access *auth.Access, r grant.Request) bool {
 	q := queryOf(&r, auth.Subscribe)
 	switch r.Rules {
 	case grant.Signed:
 		return true
 	case grant.Connected:
+		// A listed client has not made the subscription itself, so it has requested nothing.
 		isRequested := r.AsksToResume && !r.IsListed()
 		return access.MayResume(q, isRequested, r.ForceRecovery)
 	}
 
-	// For the other clients, an override can only take the right away.
+	// For the other clients, an override can only take the right away, so "true" is dropped.
 	override := r.ForceRecovery
 	if override != nil && *override {
 		override = nil
@@ -77,7 +79,8 @@ func queryOf(r *grant.Request, action auth.Action) auth.Query {
 }
 
 // decide has the rules that depend on how a client has connected, or on more than the strength of
-// its credential. It leaves all other requests to auth.Access.Decide.
+// its credential. It leaves all other requests to auth.Access.Decide. The order matters: the first
+// rule that returns a verdict decides.
 func decide(access *auth.Access, r *grant.Request, action auth.Action) auth.Verdict {
 	// Not even a backend can open a sealed key to a client.
 	if access.IsSealed(r.Key) {
@@ -110,6 +113,7 @@ func decide(access *auth.Access, r *grant.Request, action auth.Action) auth.Verd
 		return access.DecideAnyProtocol(q)
 	}
 
+	// An outdated answer of the hook says only who the client is.
 	if isAnswerOutdated(access, q) {
 		q.Proof = message.IdentityProof
 	}
@@ -120,8 +124,9 @@ func decide(access *auth.Access, r *grant.Request, action auth.Action) auth.Verd
 		return auth.Allowed
 	}
 
-	// The caller asks the publish hook itself.
 	verdict := access.Decide(q)
+
+	// With IsApproved, the caller asks the publish hook itself; see Authority.Approve.
 	isLeftToCaller := action == auth.Publish && r.IsApproved
 	if verdict == auth.AskBackend && isLeftToCaller {
 		return auth.Allowed

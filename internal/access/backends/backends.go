@@ -82,6 +82,8 @@ func (k *Keeper) save(ctx context.Context) {
 	stored := map[fair.Address]time.Time{} // the new value of k.saved, if the write succeeds
 	var items []store.Item
 	for address, until := range k.gateway.Backends() {
+		// Each request of a backend moves its expiry. A new address has the zero time in k.saved, so
+		// it is always due.
 		isDue := until.Sub(k.saved[address]) >= renewInterval
 		if !isDue {
 			stored[address] = k.saved[address]

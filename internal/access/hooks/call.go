@@ -184,6 +184,8 @@ func (c *Client) exchange(ctx context.Context, kind Kind, from *Caller, r *reque
 
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
+	// A call that ends while it waits for a slot has never reached the backend, so it does not
+	// count as a timeout.
 	if q.slots.Acquire(ctx, from.Address, 1) != nil {
 		return nil, overloaded
 	}
@@ -193,13 +195,15 @@ func (c *Client) exchange(ctx context.Context, kind Kind, from *Caller, r *reque
 	body, err := c.post(ctx, kind, s, from.Headers, r)
 	switch {
 	case err == nil || errors.Is(err, ErrFailed):
-		return body, err
+		return body, err // Such an error is a *failure already.
 	case ctx.Err() != nil:
 		return nil, &failure{kind, resultTimeout, fmt.Sprintf("did not answer within %v", s.Timeout), nil}
 	}
 	return nil, &failure{kind, resultUnreachable, "cannot be reached", outbound.WithoutURL(err)}
 }
 
+// post sends r, and returns the body of the answer. Its error is a *failure if the backend has
+// responded with a wrong status or too many bytes. Other errors are left for the caller to classify.
 func (c *Client) post(ctx context.Context, kind Kind, s *Settings, forwarded Headers, r *request) ([]byte, error) {
 	line, err := message.AppendEncoded(nil, r)
 	if err != nil {

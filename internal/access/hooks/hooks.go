@@ -177,7 +177,8 @@ func (c *Client) CheckMethod(method string) error {
 	return err
 }
 
-// urlFor returns the URL to which r is sent, or "" if there is none.
+// urlFor returns the URL to which r is sent, or "" if there is none. A URL of the key's namespace
+// takes precedence over that of the node.
 func (s *Settings) urlFor(kind Kind, r *request) (url string) {
 	own := &s.Namespaces.For(r.Channel).Hooks
 	switch kind {
@@ -197,7 +198,7 @@ func (s *Settings) urlFor(kind Kind, r *request) (url string) {
 // rpcURL returns the URL for the calls of method, or an error of Client.CheckMethod. The longest
 // prefix in s.RPCURLs chooses the URL. Without such a prefix, the method goes to the common hook.
 func (s *Settings) rpcURL(method string) (string, error) {
-	url, longest := s.URLs[RPC], -1
+	url, longest := s.URLs[RPC], -1 // The length stays -1 if no prefix matches.
 	for prefix, urlOfPrefix := range s.RPCURLs {
 		if len(prefix) > longest && strings.HasPrefix(method, prefix) {
 			url, longest = urlOfPrefix, len(prefix)

@@ -39,9 +39,9 @@ type Connected struct {
 }
 
 // Connect asks the backend who a client without a token is.
-func (c *Client) Connect(ctx context.Context, from Caller, r ConnectRequest) (found Connected, err error) {
+func (c *Client) Connect(ctx context.Context, from Caller, sent ConnectRequest) (found Connected, err error) {
 	issuedAt := time.Now().Unix()
-	question := request{Name: r.Name, Version: r.Version, Data: r.Data, Channels: r.Channels}
+	question := request{Name: sent.Name, Version: sent.Version, Data: sent.Data, Channels: sent.Channels}
 	err = c.call(ctx, Connect, &from, question, func(r *result) (err error) {
 		if r == nil {
 			return c.refuseEmptyAnswer()
@@ -137,7 +137,7 @@ func (c *Client) SubRefresh(ctx context.Context, from Caller, key string) (Refre
 func (c *Client) refresh(ctx context.Context, kind Kind, from *Caller, key string) (found Refreshed, err error) {
 	err = c.call(ctx, kind, from, request{Channel: key}, func(r *result) error {
 		if r == nil {
-			found.Expired = true
+			found.Expired = true // An empty answer extends nothing.
 			return nil
 		}
 		found.Expires = r.expires()
@@ -165,8 +165,9 @@ type Subscribed struct {
 }
 
 // Subscribe asks the backend whether a client may subscribe to a key.
-func (c *Client) Subscribe(ctx context.Context, from Caller, r SubscribeRequest) (found Subscribed, err error) {
-	err = c.call(ctx, Subscribe, &from, request{Channel: r.Key, Token: r.Token, Data: r.Data}, func(r *result) (err error) {
+func (c *Client) Subscribe(ctx context.Context, from Caller, sent SubscribeRequest) (found Subscribed, err error) {
+	question := request{Channel: sent.Key, Token: sent.Token, Data: sent.Data}
+	err = c.call(ctx, Subscribe, &from, question, func(r *result) (err error) {
 		if r == nil {
 			return errNoResult
 		}

@@ -31,12 +31,12 @@ const (
 // looks its object up in the store, and removes the sample if the object no longer exists.
 func (k *keeper) examine(ctx context.Context) error {
 	now := time.Now()
-	ended, due := k.selectDue(now)
-	due, lists := k.planRound(ctx, due)
+	expired, due := k.selectDue(now)
+	planned, lists := k.planRound(ctx, due)
 
-	isGone := make([]bool, len(due))
-	lookErr := parallel.Each(len(due), maxStoreCalls, func(i int) error {
-		s := due[i]
+	isGone := make([]bool, len(planned))
+	lookErr := parallel.Each(len(planned), maxStoreCalls, func(i int) error {
+		s := planned[i]
 		s.examined = now // Even after an error, so that a damaged key does not block the others.
 		found, err := s.Place.lookUp(ctx, lists)
 		if err != nil {
@@ -46,7 +46,10 @@ func (k *keeper) examine(ctx context.Context) error {
 		isGone[i] = !found.exists && !s.mayStillArrive(now)
 		return nil
 	})
-	for i, s := range due {
+
+	// A failed look does not keep the other samples from being removed.
+	ended := expired
+	for i, s := range planned {
 		if isGone[i] {
 			ended = append(ended, s)
 		}
@@ -127,7 +130,8 @@ func (k *keeper) isDue(s *sample, now time.Time) bool {
 // groupID identifies a consumer group.
 type groupID struct{ key, name string }
 
-// consumerLists is a Store that lists the consumers of each group at most once.
+// consumerLists is a Store that lists the consumers of each group at most once. It knows only the
+// groups that planRound has entered, which are those of all planned samples.
 type consumerLists struct {
 	Store
 	byGroup map[groupID]func() ([]message.Consumer, error)

@@ -82,8 +82,10 @@ func (l *Limiter) ChargeRead(owner Owner, r *message.GroupRead, delivered []mess
 	if r.NoAck {
 		return
 	}
-	// Small parts keep one entry that is never acknowledged from standing for a large read.
+	// A part stays charged as long as any of its entries is pending. The parts are small, so that
+	// one entry that is never acknowledged does not keep a whole large read charged.
 	for part := range slices.Chunk(delivered, 64) {
+		// Claimed messages need not be in the order of their IDs.
 		first, last := part[0].ID, part[0].ID
 		for i := range part {
 			first, last = min(first, part[i].ID), max(last, part[i].ID)

@@ -152,7 +152,7 @@ func (k *keeper) load(ctx context.Context) error {
 		first := timePrefix(from)
 		if readsAll {
 			k.agreeOnSalt(ctx)
-			first = ""
+			first = "" // The read begins with the first item of the set.
 		}
 		stored, err = readSamples(ctx, k.store, first)
 		return err
@@ -176,6 +176,8 @@ func merge(samples map[sampleID]*sample, stored []*sample, isComplete bool) (rep
 	isStored := make(map[sampleID]bool, len(stored))
 	for _, s := range stored {
 		isStored[s.id] = true
+		// The store keeps the time in milliseconds. If the times are equal, s is the sample that the
+		// map already has.
 		switch old := samples[s.id]; {
 		case old == nil:
 			samples[s.id] = s

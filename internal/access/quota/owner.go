@@ -57,8 +57,10 @@ func Kinds() []Kind {
 	return []Kind{Messages, Deadlines, Claims, Groups, Positions, WebPush, LastSeen, Events}
 }
 
-// reserve returns how much of the backends' reserve the data of kind k must leave free. The data that
-// clients need to receive messages may use the first half.
+// reserve returns the percentage of the store that data of kind k must leave free, given the
+// percentage that is reserved for backends. Events must leave all of it. The other kinds that
+// Limiter.Check is asked about leave only half, rounded up, because clients need such data to
+// receive messages.
 func (k Kind) reserve(percent int) int {
 	if k == Events {
 		return percent

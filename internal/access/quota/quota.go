@@ -219,6 +219,8 @@ func (l *Limiter) ChargeAdditions(owner Owner, push *message.Push, n int) {
 // admit checks the rates and then the space for p. If both allow p, it counts p against them.
 func (l *Limiter) admit(p Publish, limits Limits) error {
 	id := l.clientID(p)
+	// A namespace with rates of its own replaces the node's rates, and counts the client under
+	// another ID.
 	if own := limits.Namespaces.For(p.Key).PublishLimits; own.From.IsSet {
 		limits.Rate, limits.Bytes = own.Rate, own.Bytes
 		id = maphash.Comparable(l.seed, clientInNamespace{id, own.From.Prefix})

@@ -53,11 +53,12 @@ type KeyUse struct {
 // Report returns the latest report, which is at most a second old. The caller must not change it.
 func (l *Limiter) Report() *Report { return l.report.Load() }
 
-// newReport returns the report for the given measurements of the store, and of the space that limits
-// clients.
+// newReport returns the report for a measurement. The parameter "store" is what the store has
+// reported. The parameter "space" is what limits clients, which may be less; see applyTotal.
 func (l *Limiter) newReport(store, space spaceEstimate, limits Limits) *Report {
 	r := &Report{Free: store.free, Capacity: store.capacity, Clients: l.ledger.totalBytes()}
-	// A reserve of 100 % is the operator's way to say that clients store nothing.
+	// A reserve of 100 % is the operator's way to say that clients store nothing, so the refusals
+	// are no problem to report.
 	if limits.Reserve < 100 {
 		r.Refusal = space.check(limits.Reserve, 0)
 		r.roomForPositions = space.room(Positions.reserve(limits.Reserve))
@@ -119,7 +120,8 @@ func largest[K comparable](sizes map[K]int64, least int64) []K {
 	return keys[:min(len(keys), maxListed)]
 }
 
-// AtLimit returns the owners of r who are at their limit.
+// AtLimit returns the owners of r who are at their limit. Although r lists only the largest owners,
+// the result is not empty if any owner has used up the share, because all owners have the same share.
 func (r *Report) AtLimit() []OwnerUse {
 	return slices.DeleteFunc(slices.Clone(r.Owners), func(u OwnerUse) bool { return !u.AtLimit })
 }
@@ -176,7 +178,8 @@ func (r *Report) describeEffects(format func(float64) string) string {
 	return text
 }
 
-// describe returns a clause such as `the user "ada" has about 5 MiB, mostly positions`.
+// describe returns a clause such as `the user "ada" has about 5 MiB, mostly positions`. It names
+// the largest kind, which need not make up half of the bytes.
 func (u *OwnerUse) describe(format func(float64) string) string {
 	text := fmt.Sprintf("%v has about %s", u.Owner, format(float64(u.Bytes)))
 	if kinds := largest(u.Kinds, 0); len(kinds) > 0 {

@@ -91,7 +91,7 @@ func (l *Limiter) maintainLedger(ctx context.Context) {
 func (l *Limiter) logChanges(before, now *Report) {
 	switch {
 	case errors.Is(now.Refusal, before.Refusal):
-		// Nothing has changed.
+		// Nothing has changed. This includes the case that both errors are nil.
 	case now.Refusal == nil:
 		l.cfg.Log.Info("clients can publish again")
 	case errors.Is(now.Refusal, ErrTotal):
@@ -125,6 +125,7 @@ func (l *Limiter) measure() {
 	l.ledger.setCapacity(cmp.Or(space.capacity, assumedCapacity))
 
 	l.mu.Lock()
+	// A new interval begins, and the bytes of the last one stay subtracted; see spaceEstimate.
 	admitted := l.space.admitted
 	l.space = space
 	l.space.admittedBefore = admitted
@@ -136,10 +137,12 @@ func (l *Limiter) measure() {
 // applyTotal returns the space of the store, or that under Limits.Total if it leaves less room.
 // That limit is treated as a store that holds only the data of clients, and has a reserve on top.
 func (l *Limiter) applyTotal(store spaceEstimate, limits Limits) spaceEstimate {
+	// With a reserve of 100 %, no capacity would leave room for Total.
 	if limits.Total == 0 || limits.Reserve == 100 {
 		return store
 	}
 
+	// The capacity is chosen so that Total remains when the reserve is subtracted.
 	total := spaceEstimate{capacity: limits.Total * 100 / int64(100-limits.Reserve), isTotal: true}
 	total.free = max(total.capacity-l.ledger.totalBytes(), 0)
 

@@ -95,15 +95,18 @@ func (l *Limiter) fitsShareLocked(owner Owner, kind Kind, n int64, limits Limits
 		return true
 	}
 
-	// What the owner has just stored through this node, it may also have stored through each other
-	// node, which this node does not know yet. A few samples may be chance, and do not count.
-	unknown := max(held.recent-l.minShare()/2, 0) * l.others.Load()
-	return held.total+unknown+n <= l.shareLocked(limits)
+	// This node does not know yet what the owner has just stored through other nodes. It assumes
+	// that each of them has taken as much as this node. A few recent samples may have been taken by
+	// chance, so half of the smallest share does not count.
+	recentHere := max(held.recent-l.minShare()/2, 0)
+	recentElsewhere := recentHere * l.others.Load()
+	return held.total+recentElsewhere+n <= l.shareLocked(limits)
 }
 
 // shareLocked returns how many bytes one owner may have: half of what clients can still store. An
-// owner thus gets at most a third of the space for clients, a second one a third of the rest, and so
-// on. Space remains for others even if the ledger underestimates an owner several times over.
+// owner that has a third of the space for clients leaves two thirds, and so has reached the share.
+// A second owner gets a third of the rest, and so on. Space remains for others even if the ledger
+// underestimates an owner several times over.
 func (l *Limiter) shareLocked(limits Limits) int64 {
 	// Without a known capacity, the share is a quarter of a store that is assumed to be large enough.
 	if l.space.capacity == 0 {
@@ -124,12 +127,13 @@ func (l *Limiter) isAtLimit(owner Owner) bool {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	isNearShare := total > l.shareLocked(limits)/5*4
+	isNearShare := total > l.shareLocked(limits)/5*4 // 80 %
 	if isNearShare {
 		return true
 	}
 
-	// One large message can be refused to an owner who has almost nothing.
+	// A refusal alone is not enough, because one large message can be refused to an owner who has
+	// almost nothing.
 	_, wasRefused := l.refusedAt[owner]
 	return wasRefused && total > l.minShare()/2
 }

@@ -24,7 +24,7 @@ func (u usage) drained(now time.Duration, limits Limits) usage {
 }
 
 // add returns u with one more message of cost bytes. If the message overflows a bucket, add returns
-// ErrRate or ErrBytes.
+// ErrRate or ErrBytes, and the caller must discard the result.
 func (u usage) add(cost int, limits Limits) (usage, error) {
 	if limits.Rate > 0 {
 		u.messages++

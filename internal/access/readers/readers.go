@@ -36,7 +36,7 @@ func (r *Log) Reload(next Settings) {
 	case <-r.unsaved: // The older settings need not be saved any more.
 	default:
 	}
-	r.unsaved <- next
+	r.unsaved <- next // This does not block: the channel is empty, and has no other sender.
 }
 
 func (r *Log) warn(before, next Settings) {
