@@ -83,11 +83,11 @@ func (c Credential) Tag() uint64 {
 	return TagOf(c.Hash)
 }
 
-// TagOf returns the tag of the token with this hash.
+// TagOf returns the tag of the token with this hash. It is never 0, which means no token.
 func TagOf(hash [32]byte) uint64 { return max(1, binary.BigEndian.Uint64(hash[:8])) }
 
 // Proof is the strength of a credential for a key, which is all that the access rules need to know
-// about its kind.
+// about its kind. A higher value is stronger.
 type Proof uint8
 
 const (

@@ -21,7 +21,8 @@ func (i Identity) Name() string {
 // NameContains reports whether the name of the identity contains text, ignoring case.
 func (i Identity) NameContains(text string) bool {
 	text = strings.ToLower(text)
-	// A search visits every connection, so avoid parsing the JSON where possible.
+	// A search visits every connection, so avoid parsing the JSON where possible. The name stands in
+	// Info literally, unless Info has an escape.
 	mayContain := strings.Contains(i.Info, `\`) || strings.Contains(strings.ToLower(i.Info), text)
 	return mayContain && strings.Contains(strings.ToLower(i.Name()), text)
 }

@@ -38,11 +38,12 @@ func Match(pattern, key string) bool {
 			return false
 		}
 
-		// Let the last star match one more byte, and try again.
+		// Let the last star match one more byte, and try again. There is such a byte, because key is
+		// a suffix of keyAfterStar. Each retry shortens keyAfterStar, so the loop ends.
 		keyAfterStar = keyAfterStar[1:]
 		pattern, key = afterStar, keyAfterStar
 	}
-	return strings.TrimLeft(pattern, "*") == ""
+	return strings.TrimLeft(pattern, "*") == "" // Only stars match the empty rest of the key.
 }
 
 // matchByte reports whether the first element of pattern matches c, and returns the element's
@@ -66,11 +67,11 @@ func matchClass(pattern string, c byte) (size int, ok bool) {
 	rest, isNegated := strings.CutPrefix(pattern[len("["):], "^")
 	isListed := false
 	for rest != "" && rest[0] != ']' {
-		low, high, size := parseRange(rest)
+		low, high, itemSize := parseRange(rest)
 		if low <= c && c <= high {
 			isListed = true
 		}
-		rest = rest[size:]
+		rest = rest[itemSize:]
 	}
 
 	size = len(pattern) - len(strings.TrimPrefix(rest, "]"))

@@ -8,7 +8,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Append appends m to dst in the format that subscribers of this variant receive.
+// Append appends m to dst in the format that subscribers of this variant receive. It implements
+// gateway.Encoding, and ignores the name of the subscription, because a connection has only one.
 func (v Variant) Append(dst []byte, _ string, m *message.Message) []byte {
 	from := len(dst)
 	dst = m.AppendJSON(dst, v&Old != 0, v&Prev != 0)

@@ -74,7 +74,7 @@ func (r *Removals) Stamp() Stamp {
 // Affect reports whether a removal after request.Since may concern the client of request.
 func (r *Removals) Affect(request *Request) bool {
 	if r == nil || r.Stamp() == request.Since {
-		return false
+		return false // Nothing has been removed since then.
 	}
 
 	key, since := request.Key, request.Since
@@ -97,6 +97,7 @@ func (r *Removals) Affect(request *Request) bool {
 
 // hasAfter reports whether the given removal may have been added after the stamp was taken.
 func (r *Removals) hasAfter(stamp Stamp, removal Removal) bool {
+	// Adding the removal would have raised all of its slots above the stamp.
 	slots := r.slots(removal)
 	oldest := min(slots[0].Load(), slots[1].Load(), slots[2].Load())
 	return Stamp(oldest) > stamp

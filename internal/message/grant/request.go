@@ -100,7 +100,8 @@ func (r *Request) IsListed() bool {
 }
 
 // Proof returns the strength of the client's credential for r.Key. A subscription that a backend
-// has started counts as a token for the key.
+// has started counts as a token for the key. That is not needed for a Signed client, which may be
+// server-side too: its protocol has made the checks that depend on a proof.
 func (r *Request) Proof() message.Proof {
 	if r.IsServerSide && r.Rules == Connected {
 		return message.TokenProof
@@ -110,9 +111,14 @@ func (r *Request) Proof() message.Proof {
 
 // EntitledUser returns the user whose rights the client has in r.Key, or "".
 func (r *Request) EntitledUser() string {
-	// A client that sends a credential with each key is judged by that credential alone.
-	if user := r.Credential.User(); user != "" || r.Rules != Connected {
+	// The user of the credential for the key takes precedence over that of the connection.
+	if user := r.Credential.User(); user != "" {
 		return user
+	}
+
+	// A client that sends a credential with each key is judged by that credential alone.
+	if r.Rules != Connected {
+		return ""
 	}
 
 	// A token for one key must not open the other keys of its user.

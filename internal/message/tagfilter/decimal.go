@@ -66,7 +66,7 @@ func compareDecimals(a, b string) (order int, areNumbers bool) {
 		return 0, false
 	}
 	if x.sign != y.sign {
-		return x.sign, true
+		return x.sign, true // The positive number is the greater one.
 	}
 
 	// Without leading zeros, the longer whole part is the greater one.

@@ -59,7 +59,8 @@ type term struct {
 type kind uint8
 
 const (
-	and kind = iota + 1
+	unknown kind = iota // the result of looking up a name that the maps below lack
+	and
 	or
 	not
 	equal
@@ -116,7 +117,7 @@ func (t *totals) compile(n *Node, level int) (term, error) {
 	}
 	result := term{kind: operators[n.Op]}
 	switch {
-	case result.kind == 0:
+	case result.kind == unknown:
 		return term{}, fmt.Errorf("the filter has the unknown operator %.20q; there are and, or and not", n.Op)
 	case result.kind == not && len(n.Nodes) != 1:
 		return term{}, errors.New(`the operator "not" of a filter needs exactly one node`)
@@ -162,7 +163,7 @@ func (t *totals) compileComparison(n *Node) (term, error) {
 func checkOperands(k kind, n *Node) error {
 	hasVal, hasVals := n.Val != "", len(n.Vals) > 0
 	switch {
-	case k == 0:
+	case k == unknown:
 		return fmt.Errorf("the filter has the unknown comparison %.20q; there are eq, neq, in, nin, ex, nex, sw, ew, ct, gt, gte, lt and lte", n.Cmp)
 	case k == exists || k == notExists:
 		if hasVal || hasVals {
@@ -199,14 +200,18 @@ func (t *term) appendIdentity(dst []byte) []byte {
 func (f *Filter) Identity() string { return f.identity }
 
 // Size returns the approximate number of bytes of memory that f uses.
-func (f *Filter) Size() int { return 96*f.nodes + 16*f.values + f.bytes + len(f.identity) }
+func (f *Filter) Size() int {
+	const termBytes, stringHeaderBytes = 96, 16
+	return termBytes*f.nodes + stringHeaderBytes*f.values + f.bytes + len(f.identity)
+}
 
 // Cost estimates the work of matching the messages. The unit is one comparison of short texts.
 func (f *Filter) Cost(messages []*message.Message) int {
+	const searchedBytesPerUnit = 32
 	cost := f.nodes * len(messages)
 	if f.searches > 0 {
 		for _, m := range messages {
-			cost += f.searches * m.Meta.Size() / 32
+			cost += f.searches * m.Meta.Size() / searchedBytesPerUnit
 		}
 	}
 	return cost

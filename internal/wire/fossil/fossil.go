@@ -92,12 +92,13 @@ func appendNumber[T int | uint32](patch []byte, n T, terminator byte) []byte {
 		shift -= 6
 	}
 	for ; shift >= 0; shift -= 6 {
-		patch = append(patch, digits[n>>shift&63])
+		patch = append(patch, digits[(n>>shift)&63])
 	}
 	return append(patch, terminator)
 }
 
 // cutNumber returns the number at the start of a well-formed patch, its terminator, and the rest.
+// The terminator is the first byte that is no digit, and every number in such a patch has one.
 func cutNumber(patch []byte) (n int, terminator byte, rest []byte) {
 	for i := 0; ; i++ {
 		digit := strings.IndexByte(digits, patch[i])

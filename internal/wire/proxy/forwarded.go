@@ -44,8 +44,11 @@ func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (clie
 func clientFromHeaders(h http.Header, trusted func(netip.Addr) bool) (netip.Addr, error) {
 	list, standard := h["X-Forwarded-For"], h["Forwarded"]
 	if len(standard) == 0 {
+		// A missing X-Forwarded-For counts as one empty hop, which gives the zero Addr.
 		return rightmostUntrusted(xForwardedFor(list), trusted), nil
 	}
+	// The trusted proxy has appended its element to the last header, so an open quote there hides
+	// that element. For the earlier headers, see forwardedFor.
 	if hasOpenQuote(standard[len(standard)-1]) {
 		return netip.Addr{}, ErrDisagree
 	}

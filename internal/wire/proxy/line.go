@@ -27,6 +27,7 @@ func parseLine(b []byte) (Header, error) {
 	}
 
 	h := Header{Size: end + 1}
+	// Parse has compared the start of b with linePrefix, so a complete line has the whole prefix.
 	fields := strings.Split(text[len(linePrefix):], " ")
 	if fields[0] == "UNKNOWN" {
 		return h, nil

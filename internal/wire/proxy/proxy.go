@@ -31,8 +31,9 @@ const (
 	signature  = "\r\n\r\n\x00\r\nQUIT\n"
 )
 
-// MaxSize is the maximum length of a header in bytes. Only version 2 can reach it.
-const MaxSize = 16 + 1<<16 - 1
+// MaxSize is the maximum length of a header in bytes. Only version 2 can reach it, with its fixed
+// part of 16 bytes and the highest length that fits into two bytes.
+const MaxSize = 16 + 0xffff
 
 // Parse parses the header at the start of b. If Size is 0 and the error is nil, the header is
 // incomplete and more bytes are needed. Parse does not retain b.

@@ -97,6 +97,9 @@ func WrapBulk(dst []byte, from int) []byte {
 	length := len(dst) - from
 	var scratch [24]byte
 	head := appendNumber(scratch[:0], '$', int64(length))
+
+	// Appending the header only makes room for it. The data then moves to the right, up to the CR LF,
+	// and the header is copied before it.
 	dst = append(append(dst, head...), crlf...)
 	copy(dst[from+len(head):], dst[from:from+length])
 	copy(dst[from:], head)

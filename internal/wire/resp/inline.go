@@ -40,6 +40,7 @@ func parseWord(line []byte) (arg []byte, size int) {
 		case ' ', '\n', '\r', '\t':
 			return line[:at:at], at
 		case '"', '\'':
+			// The limited capacity makes parseQuoted append to a copy, so line stays unchanged.
 			return parseQuoted(line[:at:at], line, at+1)
 		}
 	}

@@ -33,7 +33,7 @@ func (p *Progress) Incomplete(buf []byte, lim Limits) bool {
 			return false
 		}
 		if head == 0 {
-			return true
+			return true // The header of this argument is incomplete.
 		}
 
 		end := p.Offset + head + length + len(crlf)
@@ -41,9 +41,9 @@ func (p *Progress) Incomplete(buf []byte, lim Limits) bool {
 			return false
 		}
 		if end > len(buf) {
-			return true
+			return true // The data of this argument is incomplete.
 		}
 		p.Offset = end
 	}
-	return false
+	return false // All arguments have arrived.
 }

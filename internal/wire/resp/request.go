@@ -43,7 +43,8 @@ func ParseRequest(args [][]byte, buf []byte, lim Limits, inline bool) (out [][]b
 	return out, n, err
 }
 
-// parseArray parses an array of bulk strings. It tries the fast path first for each header.
+// parseArray parses an array of bulk strings. It tries the fast path first for each header, and the
+// general parser if the fast path consumes nothing. n is the offset of the next header.
 func parseArray(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	count, n := parseShortHeader(buf)
 	if n == 0 {

@@ -62,7 +62,7 @@ type inflater struct {
 }
 
 // inflate decompresses data. The result is valid until the next call. It never inflates more than
-// limit+1 bytes.
+// limit+1 bytes. If the message is too big, these bytes remain in f.out.
 func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 	f.reset(data)
 	err := f.readAll(limit)
@@ -85,7 +85,7 @@ func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 // inflateStart decompresses as much of a truncated message as possible, up to about limit bytes.
 func (f *inflater) inflateStart(data []byte, limit int) []byte {
 	f.reset(data)
-	f.in.end = ""
+	f.in.end = ""        // After truncated data, streamEnd would be read as a part of the message.
 	_ = f.readAll(limit) // The error is expected, because the data is truncated.
 	f.in.data = nil
 	return f.out

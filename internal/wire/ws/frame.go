@@ -13,7 +13,7 @@ func AppendFrame(dst []byte, op Op, compressed bool, payload []byte) []byte {
 // payload is compressed.
 func PayloadOf(frame []byte) (payload []byte, compressed bool) {
 	header := 2
-	switch frame[1] {
+	switch frame[1] { // The frame is not masked, so this byte has only the length.
 	case length16:
 		header += 2
 	case length64:
@@ -40,7 +40,8 @@ func AppendClose(dst []byte, code int, reason string) []byte {
 	return AppendFrame(dst, Close, false, AppendCloseBody(body[:0], code, reason))
 }
 
-// appendHeader appends the header of an unfragmented message, without the masking key.
+// appendHeader appends the header of an unfragmented message, without the masking key. The
+// parameter "masked" is maskBit or 0.
 func appendHeader(dst []byte, op Op, compressed bool, masked byte, length int) []byte {
 	first := finBit | byte(op)
 	if compressed {
@@ -59,6 +60,7 @@ func appendHeader(dst []byte, op Op, compressed bool, masked byte, length int) [
 
 // applyMask masks or unmasks data in place. See RFC 6455 section 5.3.
 func applyMask(data []byte, mask [4]byte) {
+	// Eight bytes hold the mask twice, so the remaining bytes begin with mask[0] again.
 	word := binary.NativeEndian.Uint32(mask[:])
 	wide := uint64(word)<<32 | uint64(word)
 	for len(data) >= 8 {

@@ -62,7 +62,7 @@ func (p *Parser) Next(buf []byte, part *Assembly, deflate bool) (msg Message, n 
 	case h.op.isControl():
 		next = part
 		msg, err = parseControl(h.op, payload)
-	case h.tooBig:
+	case h.tooBig: // This happens only with KeepStart, and payload is cut off at the limit.
 		_, compressed, start := part.finish(h, payload)
 		if compressed {
 			start = p.inflater.inflateStart(start, p.MaxMessage)
@@ -92,6 +92,7 @@ func parseControl(op Op, payload []byte) (msg Message, err error) {
 func (p *Parser) finishMessage(op Op, compressed bool, data []byte) (msg Message, err error) {
 	if compressed {
 		data, err = p.inflater.inflate(data, p.MaxMessage)
+		// This replaces the error of inflate for an oversized message, whose start is left in out.
 		if p.KeepStart && len(p.inflater.out) > p.MaxMessage {
 			return Message{}, p.tooBigWithStart(p.inflater.out)
 		}
