@@ -2660,7 +2660,7 @@ components:
         p50_ms:
           description: >-
             The median of the time from a push until the message is written to the subscribers'
-            sockets. It is null if nothing was delivered.
+            sockets. It is null if nothing was delivered, apart from catch-ups.
           type: number
           format: double
           nullable: true

@@ -1658,7 +1658,7 @@ export interface components {
             deliveries: number;
             /**
              * Format: double
-             * @description The median of the time from a push until the message is written to the subscribers' sockets. It is null if nothing was delivered.
+             * @description The median of the time from a push until the message is written to the subscribers' sockets. It is null if nothing was delivered, apart from catch-ups.
              */
             p50_ms: number | null;
             /**
