@@ -1,6 +1,7 @@
 package width
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/hmac"
 	"crypto/md5"
@@ -8,6 +9,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"regexp"
 	"strconv"
@@ -207,6 +209,9 @@ func subscribeTCP(s *target) receiver {
 }
 
 // follows returns a subscriber that makes one GET request. The path has a placeholder for the key.
+//
+// It passes on only whole lines, because a binary payload's copy in base64 follows the last mark. If
+// the next push came before that copy was read, the node would close the subscriber as slow.
 func follows(path, accept string) func(*target) receiver {
 	return func(s *target) receiver {
 		req, err := http.NewRequestWithContext(s.t.Context(), "GET", "http://"+s.public+fmt.Sprintf(path, s.key), nil)
@@ -214,7 +219,18 @@ func follows(path, accept string) func(*target) receiver {
 		req.Header.Set("Accept", accept)
 		resp, err := http.DefaultClient.Do(req)
 		s.check(err)
-		return func(w io.Writer) error { return copyBody(w, resp) }
+		s.check(checkStatus(resp))
+		return func(w io.Writer) error {
+			defer resp.Body.Close()
+			lines := bufio.NewScanner(resp.Body)
+			lines.Buffer(nil, math.MaxInt)
+			for lines.Scan() {
+				if _, err := w.Write(lines.Bytes()); err != nil {
+					return err
+				}
+			}
+			return lines.Err()
+		}
 	}
 }
 
