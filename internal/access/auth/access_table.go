@@ -49,11 +49,18 @@ func (a *Access) Openings(before *Access) (found []Opening) {
 	prefixes := slices.Concat(before.prefixes(), a.prefixes())
 	slices.Sort(prefixes)
 	for _, prefix := range slices.Compact(prefixes) {
+		// A group that needs the hook's consent must not hide a smaller one that needs none.
+		reported := Denied
 		for _, r := range sampleReaders {
-			if r.gainsAccess(prefix, before, a) {
-				found = append(found, Opening{prefix, r.description})
-				break
+			gain := r.gain(prefix, before, a)
+			if gain <= reported {
+				continue
 			}
+			reported = gain
+			if gain == AskBackend {
+				r.description += ", if the subscribe hook agrees"
+			}
+			found = append(found, Opening{prefix, r.description})
 		}
 	}
 	return found
@@ -107,9 +114,9 @@ var sampleReaders = [...]sampleReader{
 	{description: "clients without a token, in keys that begin with $", keyStart: privateMarker, keyEnd: sampleName, client: Query{User: "other"}},
 }
 
-// gainsAccess reports whether the change from old to next opens the keys of prefix to s, on any
-// protocol.
-func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
+// gain returns the best verdict that s gains for the keys of prefix, on any protocol, by the change
+// from old to next. It returns Denied if s gains nothing.
+func (s sampleReader) gain(prefix string, old, next *Access) Verdict {
 	q := s.client
 	q.IsConnected = q.User != ""
 	q.Key = s.keyStart + prefix + s.keyEnd
@@ -121,16 +128,17 @@ func (s sampleReader) gainsAccess(prefix string, old, next *Access) bool {
 	// nothing about this prefix. Only the empty prefix covers every key.
 	hasLeftPrefix := s.keyStart != "" && next.Namespaces.For(q.Key) != next.Namespaces.For(prefix)
 	if hasLeftPrefix && prefix != "" {
-		return false
+		return Denied
 	}
 
+	best := Denied
 	for _, withRules := range [...]bool{false, true} {
 		q.WithRules = withRules
-		if next.decideRead(q) > old.decideRead(q) {
-			return true
+		if verdict := next.decideRead(q); verdict > old.decideRead(q) {
+			best = max(best, verdict)
 		}
 	}
-	return false
+	return best
 }
 
 // decideRead returns Denied, AskBackend or Allowed for a client that wants the stored messages of a

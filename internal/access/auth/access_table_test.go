@@ -29,6 +29,7 @@ func TestOpeningsNameTheWidestGroupThatGainsAccess(t *testing.T) {
 	t.Parallel()
 	const nobody, users, all = namespace.Nobody, namespace.Users, namespace.Everybody
 	type ns = namespace.Namespace
+	withHook := opening("k", "every client, if the subscribe hook agrees")
 	for i, tt := range []struct {
 		before, after ns
 		want          []auth.Opening
@@ -39,6 +40,9 @@ func TestOpeningsNameTheWidestGroupThatGainsAccess(t *testing.T) {
 		{ns{}, ns{Subscribe: all, History: nobody, Resume: namespace.ResumeAlways}, opening("k", "every client")},
 		{ns{}, ns{Subscribe: all, History: nobody, Resume: namespace.ResumeHistory}, nil},
 		{ns{}, ns{Subscribe: all, History: namespace.Subscribers, Resume: namespace.ResumeHistory}, opening("k", "every client")},
+		{ns{}, ns{Subscribe: namespace.Backend}, append(withHook, opening("k", "the users that a key names after #")...)},
+		{ns{Subscribe: namespace.Backend}, ns{Subscribe: all}, opening("k", "every client")},
+		{ns{}, ns{Subscribe: namespace.Backend, History: users, Resume: namespace.ResumeAlways}, append(withHook, opening("k", "every user")...)},
 		{ns{Subscribe: nobody}, ns{}, opening("k", "clients with a token for the key")},
 		{ns{Subscribe: users}, ns{Subscribe: users, Markers: namespace.MarkersPrivate}, opening("k", "other users than those that a key names after #")},
 	} {
