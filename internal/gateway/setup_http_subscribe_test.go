@@ -18,7 +18,7 @@ import (
 // newEventServer returns a server that subscribes each request through ln.
 func newEventServer(t *testing.T, g *server, ln *gateway.Listener) *http.Server {
 	events := sse.Config{
-		Listener: ln, Now: g.hub.Position, Refusals: web.NewMetrics(nil),
+		Listener: ln, Now: g.hub.Position, Responses: web.NewMetrics(nil),
 		MaxKeyBytes: func() int { return 255 }, MaxSubscriptions: func() int { return 0 },
 	}
 	s := &http.Server{

@@ -43,6 +43,9 @@ func Public(cfg Config) *PublicHandler {
 		h := l.withErrorResponse(stream.Serve)
 		method, path, _ := strings.Cut(stream.Pattern, " ")
 		l.handleStream(path, methodHandlers{method: h, http.MethodOptions: h})
+		if stream.AnswersLate {
+			l.countLate(path)
+		}
 	}
 	return &PublicHandler{l}
 }

@@ -44,6 +44,10 @@ type Route struct {
 	// may return an error only if it has written nothing. See also AccessCheck and CallerOf.
 	Serve func(w http.ResponseWriter, r *http.Request) error
 
+	// AnswersLate means that Serve may pass the connection on before the status is known. Whoever
+	// then sends the response must call Metrics.CountResponse.
+	AnswersLate bool
+
 	// Signed is used instead of JSON by a route whose requests carry a signature in place of an API
 	// key. It checks the signature before the body is read, and must not block. Such a route may
 	// also be one of Config.Streams, and uses no other field but Pattern.
@@ -75,6 +79,9 @@ func (l *listener) addRoute(rt Route) {
 	}
 	entry := l.handle(path, apiKeyAccess, methodHandlers{method: h})
 	entry.rights[method], entry.acceptsCentrifugoKeys = rt.Right, rt.CentrifugoKeys
+	if rt.AnswersLate {
+		l.countLate(path)
+	}
 }
 
 // withCaller wraps the handler function "serve", and adds the Caller to each request's context.

@@ -55,7 +55,41 @@ func TestRefusedStreamsGetAnErrorAndAreCounted(t *testing.T) {
 	if got := n.MetricValue(`gopush_http_refused_total{reason="token"}`); got != refusals {
 		t.Errorf("%v requests are counted as refused, want %v", got, refusals)
 	}
+	for _, route := range []string{"/v1/sub/{key}", "/v1/live"} {
+		if got := countRequests(n, route, http.StatusForbidden); got != refusals/2 {
+			t.Errorf("%v requests for %s are counted with the status 403, want %v", got, route, refusals/2)
+		}
+	}
 	testkit.Eventually(t, "the connections are counted as refused", func() bool {
 		return n.ClosedCount("token_refused")+n.ClosedCount("key_unknown") == refusals
 	})
+}
+
+func countRequests(n *testkit.Node, route string, status int) float64 {
+	return n.MetricValue(fmt.Sprintf(`gopush_http_requests_total{code="%d",route=%q}`, status, route))
+}
+
+func TestEachStreamIsCountedOnceWithItsStatus(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--auth=token", "--jwt.hmac-secret="+testkit.JWTSecret)
+	token := testkit.SignCentrifuge(t, testkit.JWTSecret, "", time.Hour, "k")
+
+	for _, url := range []string{
+		n.PublicURL("/v1/sub/k?token=" + token),
+		n.AdminURL("/v1/sub/k"),
+		n.PublicURL("/v1/sub/k?token=wrong"),
+		n.PublicURL("/v1/sub/k?after=nonsense"),
+	} {
+		response, err := http.Get(url)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+	}
+
+	for status, want := range map[int]float64{http.StatusOK: 2, http.StatusForbidden: 1, http.StatusBadRequest: 1} {
+		if got := countRequests(n, "/v1/sub/{key}", status); got != want {
+			t.Errorf("%v requests are counted with the status %d, want %v", got, status, want)
+		}
+	}
 }
