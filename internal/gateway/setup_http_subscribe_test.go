@@ -3,9 +3,12 @@ package gateway_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -173,5 +176,46 @@ func TestPagesThatWaitForTheirTokensDelayNoMessage(t *testing.T) {
 
 	for _, page := range pages {
 		wantStatus(t, page, http.StatusForbidden)
+	}
+}
+
+// failingAccess cannot check the token "unchecked", and its hook for the key "unanswered" fails.
+type failingAccess struct{ gateway.Access }
+
+func (failingAccess) WantsToken(j *gateway.Join) bool { return j.Token == "unchecked" }
+
+func (failingAccess) Verify(context.Context, *gateway.Join) (message.Credential, error) {
+	return message.Credential{}, errors.New("the store is down")
+}
+
+func (a failingAccess) Review(s gateway.Session, joins []gateway.Join) {
+	a.Access.Review(s, joins)
+	if j := &joins[0]; j.Key == "unanswered" && !j.WasAsked() {
+		j.Ask = func(context.Context, *gateway.Join) error { return errors.New("the backend is down") }
+	}
+}
+
+func TestEventSourceLearnsWhichCheckHasFailed(t *testing.T) {
+	t.Parallel()
+	g := start(t, gateway.EngineAuto, func(cfg *gateway.Config) { cfg.Access = failingAccess{newGuard(nil)} })
+	addr := serveEventStreams(t, g)
+
+	for query, want := range map[string]string{
+		"key=k&token=unchecked":                        `{"end":"unavailable","retry_after":1}`,
+		"key=a&key=b&after=7-0&token=&token=unchecked": `{"end":"unavailable","retry_after":1}`,
+		"key=unanswered":                               `{"end":"auth_failed","retry_after":5}`,
+	} {
+		c := send(t, addr, "GET /v1/sub?after=7-0&"+query+" HTTP/1.1\r\nHost: node\r\nAccept: text/event-stream\r\n\r\n")
+		response, err := http.ReadResponse(bufio.NewReader(c), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The last chunk must be missing, so that libraries reconnect.
+		body, err := io.ReadAll(response.Body)
+		events := string(body)
+		endsOnce := strings.HasSuffix(events, want+"\n\n") && strings.Count(events, "event: end") == 1
+		if !endsOnce || !strings.Contains(events, "id: 7-0") || err != io.ErrUnexpectedEOF {
+			t.Errorf("%s: got %s %q, %v, want the client's position and %s", query, response.Status, events, err, want)
+		}
 	}
 }
