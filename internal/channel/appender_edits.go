@@ -6,10 +6,11 @@ import (
 	"gopush/internal/message"
 )
 
-// The node that receives an edit builds the new version from the message's current version. If the
-// message changes before the edit is stored, the store refuses the edit with store.ErrOrder. The
-// key's owner then rebuilds the edit. The key's other pushes wait meanwhile, so they cannot change
-// the message again before the edit is stored.
+// An edit is a push that corrects a stored message, which it names by the ID of its first version
+// (Meta.First). The node that receives an edit builds the new version from the message's current
+// version. If the message changes before the edit is stored, the edit is outdated, and the store
+// refuses it with store.ErrOrder. The key's owner then rebuilds the edit. The key's other pushes
+// wait meanwhile, so they cannot change the message again before the edit is stored.
 
 // rebuildEdit rebuilds the first waiting push of a channel if that push is an outdated edit, and
 // reports whether it was. If the edited message no longer exists, the push fails instead.
@@ -34,7 +35,7 @@ func (h *Hub) rebuildEdit(ctx context.Context, at location) (wasOutdated bool) {
 	at.bucket.mu.Lock()
 	c.updateEdits(p.push.Meta.First, current)
 	at.bucket.mu.Unlock()
-	h.Flush(caller)
+	h.Flush(caller) // If p has failed, its event loop must be woken.
 	return true
 }
 
@@ -55,8 +56,9 @@ func (c *Channel) firstWaitingEdit() *pendingPush {
 // exists, and the push at the front of the queue fails. The caller holds the bucket's lock.
 func (c *Channel) updateEdits(first int64, current *message.Message) {
 	x := c.extra
+	// The later pushes were requeued only because of the edit, so that attempt does not count.
 	for _, p := range x.queue[1:] {
-		p.requeues = max(p.requeues-1, 0) // These pushes were refused only because of the edit.
+		p.requeues = max(p.requeues-1, 0)
 	}
 	if current == nil {
 		x.queue[0].fail(message.NoMessageError(first))

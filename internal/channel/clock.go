@@ -77,9 +77,8 @@ type idClock struct {
 	storeCreated int64
 
 	lowerBound atomic.Int64 // all newly assigned IDs are above this value
-	// lowerBoundSetAt is the time of the last call of raiseLowerBound. Message IDs are timestamps,
-	// and this time is in the same unit.
-	lowerBoundSetAt atomic.Int64
+	// clockIDAtRaise is message.IDAt of the time at which raiseLowerBound was last called.
+	clockIDAtRaise atomic.Int64
 	// lastPosition is the highest result of idAt that Hub.Position has used on a single node. It
 	// keeps idAt from going back with the system clock. Position cannot raise lowerBound instead,
 	// because IDs keep a distance from that bound, and each call would move them further ahead.
@@ -301,7 +300,7 @@ func (k *idClock) isLagging(now time.Time) bool { return k.idAt(now) < message.I
 
 // raiseLowerBound ensures that all IDs assigned from now on are above lowerBound.
 func (k *idClock) raiseLowerBound(lowerBound int64) {
-	k.lowerBoundSetAt.Store(message.IDAt(k.now()))
+	k.clockIDAtRaise.Store(message.IDAt(k.now()))
 	k.lowerBound.Store(max(k.lowerBound.Load(), lowerBound))
 }
 
@@ -318,7 +317,7 @@ func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 	if lowerBound == 0 {
 		return 0
 	}
-	elapsed := max(message.IDAt(now)-k.lowerBoundSetAt.Load(), 0)
+	elapsed := max(message.IDAt(now)-k.clockIDAtRaise.Load(), 0)
 	offset := minLowerBoundOffset + elapsed/lowerBoundOffsetDivisor
 	return lowerBound + min(offset, maxLowerBoundOffset)
 }

@@ -77,7 +77,7 @@ func (h *Hub) Delete(ctx context.Context, key string, ids ...int64) (int, error)
 
 // Trim removes stored messages of key, as Store.Trim does.
 func (h *Hub) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
-	defer h.NoteRemoved(key)
+	defer h.NoteRemoved(key) // The store does not say which IDs it has removed.
 	return h.cfg.Store.Trim(ctx, key, keep, minID)
 }
 
@@ -90,7 +90,9 @@ func (h *Hub) DeleteKeys(ctx context.Context, keys []string) (existed int, err e
 	return existed, err
 }
 
-// NoteRemoved calls Features.OnRemove. Call it for messages that were deleted without the hub.
+// NoteRemoved tells Features.OnRemove that the messages with the given IDs may have been deleted.
+// No IDs mean that the key was trimmed or deleted. Call it for messages that were deleted without
+// the hub.
 func (h *Hub) NoteRemoved(key string, ids ...int64) {
 	if h.features.OnRemove != nil {
 		h.features.OnRemove(key, ids...)

@@ -7,7 +7,8 @@ import (
 	"gopush/internal/message"
 )
 
-// limits contains the settings that may be reloaded while the hub runs.
+// limits contains the settings against which pushes and subscribers are checked. The atomic fields
+// may be reloaded while the hub runs.
 type limits struct {
 	reservedKey string                 // Config.ReservedKey; never changes
 	checkKey    func(key string) error // Config.CheckKey; never changes

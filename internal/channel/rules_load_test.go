@@ -39,7 +39,7 @@ func TestWhatALoaderDoesForAPush(t *testing.T) {
 
 func TestWhichPushesFailWithTheirClaim(t *testing.T) {
 	t.Parallel()
-	step := func(err error) action { return do(func(r *rig) { r.h.loader.failUnclaimed(r.h, r.c, err) }) }
+	step := func(err error) action { return do(func(r *rig) { r.h.loader.completeAfterFailedClaim(r.h, r.c, err) }) }
 	both, unclaimed := queued(storedPush(), unstoredPush()), leading().plus(notClaimed)
 	checkRules(t, []rule{
 		{"all", given(keyOwner, unclaimed, subscriber, both), step(errInjected), then(answers(errInjected, errInjected))},

@@ -21,7 +21,7 @@ func TestWhatTheSafetyNetRecords(t *testing.T) {
 
 	checkSoon := ask(func(r *rig) bool {
 		r.h.CheckSoon(theKey)
-		return r.h.net.resumed[theKey]
+		return r.h.net.requested[theKey]
 	})
 	noteLoaded := ask(func(r *rig) bool {
 		r.h.net.noteLoaded(theKey)
@@ -48,7 +48,7 @@ func TestWhatTheSafetyNetRecords(t *testing.T) {
 	checkRules(t, []rule{
 		{"a resumed key", running, checkSoon, then(returns(true))},
 		{"no resumed key unless it runs", stopped, checkSoon, then(returns(false))},
-		{"not too many resumed keys", given(keyOwner, leading(), netRuns, func(r *rig) { r.h.net.resumed = fullSet }), checkSoon, then(returns(false))},
+		{"not too many resumed keys", given(keyOwner, leading(), netRuns, func(r *rig) { r.h.net.requested = fullSet }), checkSoon, then(returns(false))},
 		{"a loaded key", running, noteLoaded, then(returns(true))},
 		{"no loaded key unless it runs", stopped, noteLoaded, then(returns(false))},
 		{"not too many loaded keys", given(keyOwner, leading(), netRuns, func(r *rig) { r.h.net.loaded = fullSet }), noteLoaded, then(returns(false))},
@@ -81,7 +81,7 @@ func TestWhenTheSafetyNetChecksAResumedKey(t *testing.T) {
 	step := do(func(r *rig) {
 		ctx, cancel := context.WithTimeout(r.ctx, netInterval*3/2)
 		defer cancel()
-		r.h.net.resumed = map[string]bool{theKey: true}
+		r.h.net.requested = map[string]bool{theKey: true}
 		r.h.RunSafetyNet(ctx, func() int { return 1 })
 	})
 	overflowed := func(r *rig) { r.h.net.unknown.hasOverflowed.Store(true) }

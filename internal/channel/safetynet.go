@@ -30,7 +30,8 @@ const (
 	// an append or a message of the feed is on its way. A relay that read the store at once would
 	// also skip the unstored messages that are on their way.
 	repairDelay = 2 * time.Second
-	// clusterChecks is how many keys all nodes together check per step, apart from resumed keys.
+	// clusterChecks is how many keys all nodes together check per step, apart from those that
+	// CheckSoon has requested.
 	clusterChecks = 500
 	// maxNetKeys limits each map of the safety net. Further keys are left to the scan.
 	maxNetKeys = 1 << 16
@@ -41,10 +42,10 @@ type safetyNet struct {
 	isRunning atomic.Bool // nothing is recorded unless the net runs
 	unknown   unknownKeys
 
-	mu      sync.Mutex             // guards the following fields
-	missing map[storedID]time.Time // messages that channels lacked, and when that was noticed
-	resumed map[string]bool        // the arguments of CheckSoon in this step
-	loaded  map[string]bool        // the keys that Load has read in this step
+	mu        sync.Mutex             // guards the following fields
+	missing   map[storedID]time.Time // messages that channels lacked, and when that was noticed
+	requested map[string]bool        // the keys that CheckSoon has recorded in this step
+	loaded    map[string]bool        // the keys that Load has read in this step
 }
 
 // storedID identifies a stored message.
@@ -76,14 +77,15 @@ func (h *Hub) RunSafetyNet(ctx context.Context, countNodes func() int) {
 		}
 
 		// The keys of CheckSoon need a check only if a message may enter the store unnoticed.
-		resumed := n.takeResumed()
+		requested := n.takeRequested()
 		if !scan.isNeeded() {
-			resumed = nil
+			requested = nil
 		}
 		// Keys with an unknown outcome get up to half of this node's share, and the scan gets the rest.
-		budget := max(clusterChecks/nodes, 2)
+		const minBudget = 2 // one key of each kind
+		budget := max(clusterChecks/nodes, minBudget)
 		unknown := n.unknown.next(h, budget/2)
-		keys := slices.Concat(resumed, unknown, scan.next(h, budget-len(unknown)))
+		keys := slices.Concat(requested, unknown, scan.next(h, budget-len(unknown)))
 
 		// The store reports its own failures, and the next pass reads the failed keys again.
 		_ = h.readInfos(ctx, keys, func(key string, info store.Info) {
@@ -98,8 +100,8 @@ func (h *Hub) CheckSoon(key string) {
 	n := &h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.isRunning.Load() && !n.loaded[key] && len(n.resumed) < maxNetKeys {
-		n.resumed = with(n.resumed, key, true)
+	if n.isRunning.Load() && !n.loaded[key] && len(n.requested) < maxNetKeys {
+		n.requested = with(n.requested, key, true)
 	}
 }
 
@@ -113,17 +115,18 @@ func (n *safetyNet) noteLoaded(key string) {
 	}
 }
 
-// takeResumed removes and returns the keys that CheckSoon has recorded.
-func (n *safetyNet) takeResumed() []string {
+// takeRequested removes and returns the keys that CheckSoon has recorded. It also forgets the keys
+// that noteLoaded has recorded.
+func (n *safetyNet) takeRequested() []string {
 	n.mu.Lock()
-	resumed := n.resumed
-	n.resumed, n.loaded = nil, nil
+	requested := n.requested
+	n.requested, n.loaded = nil, nil
 	n.mu.Unlock()
-	return slices.Collect(maps.Keys(resumed))
+	return slices.Collect(maps.Keys(requested))
 }
 
-// compare records the last message of key if its channel has not emitted that message. The
-// arguments "last" and "since" are the fields of a store.Info.
+// compare adds the last message of key to n.missing if its channel has not emitted that message.
+// The arguments "last" and "since" are the fields of a store.Info.
 func (n *safetyNet) compare(h *Hub, key string, last, since int64) {
 	// After a loss, the store reports the ID of the loss as the last ID of every older key. That is
 	// no message, and a repair would disconnect all subscribers of the cluster.

@@ -21,7 +21,7 @@ type keyScan struct {
 	neededUntil      time.Time
 	beganAt, endedAt time.Time // of the latest pass
 	buckets          []bucket  // the buckets that the pass has not reached
-	keys             []string  // the remaining keys of the other buckets
+	keys             []string  // keys of the buckets that it has reached, which next has yet to return
 }
 
 func (s *keyScan) isNeeded() bool { return s.beganAt.Before(s.neededUntil) }
@@ -42,7 +42,7 @@ func (s *keyScan) next(h *Hub, limit int) []string {
 		s.keys = append(s.keys, slices.DeleteFunc(keys, h.isRemote)...)
 		s.buckets = s.buckets[1:]
 	}
-	s.endedAt = time.Now()
+	s.endedAt = time.Now() // This may be the last step of the pass.
 	return takeFirst(&s.keys, limit)
 }
 
@@ -102,6 +102,7 @@ func (u *unknownKeys) beginPass(h *Hub) {
 }
 
 // review forgets key if no later pass needs it, and reports whether this pass must check it.
+// mayExpire allows it to forget a key merely because maxAppendDelay has passed.
 func (u *unknownKeys) review(h *Hub, key string, mayExpire bool) (needsCheck bool) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -119,7 +120,7 @@ func (u *unknownKeys) review(h *Hub, key string, mayExpire bool) (needsCheck boo
 		return false
 	}
 
-	// Other channels read the store before they are used.
+	// A channel without listeners that is not up to date reads the store anyway before its next use.
 	return c.listeners() > 0 || c.state.isUpToDate()
 }
 

@@ -13,6 +13,10 @@ import (
 // with the state of the stream, and turns it into a push whose Push.After names the message that
 // holds this state. If another message was stored first, the push fails with
 // message.ErrStreamChanged, and the request is examined again.
+//
+// A stream takes no ordinary pushes. The store refuses those that are to be stored, but it never
+// sees the unstored ones. So a channel remembers in the bit isStream that its key is a stream, and
+// refuses them itself (emitter.emitUnstored). The bit may be outdated, so a loader first confirms it.
 
 // Streams answers the pushes of the kind message.StreamRequest.
 type Streams interface {
@@ -57,6 +61,9 @@ func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
 
 // finish passes the result of p to Streams. If the stream has changed meanwhile, it starts the
 // request again. Otherwise the request is answered.
+//
+// pendingPush.complete calls finish, usually with the bucket locked, so finish must not block. As
+// for any push, the code that completes p flushes p.call.from.
 func (s *streamRequest) finish(p *pendingPush) {
 	s.write.Finish(p.result)
 	if errors.Is(p.result.Err, message.ErrStreamChanged) {
@@ -66,12 +73,15 @@ func (s *streamRequest) finish(p *pendingPush) {
 	p.call.completeOne()
 }
 
+// serveStreamRequest lets Streams.Serve answer the request, and completes p with that answer. It
+// blocks, and so runs on a goroutine of its own, which must also wake the event loop that started p.
 func (h *Hub) serveStreamRequest(p *pendingPush, request *message.Push) {
 	ctx, cancel := context.WithTimeout(context.Background(), h.cfg.StoreTimeout)
 	defer cancel()
 	*p.result = h.features.Streams.Serve(ctx, request, func(push message.Push) message.Result {
 		// The result of the request is counted in h.Stats, so this push must not be counted there.
-		return h.publish(nil, []message.Push{push})[0]
+		var noCounter *Hub
+		return h.publish(noCounter, []message.Push{push})[0]
 	})
 	p.call.completeOne()
 	h.Flush(p.call.from)
@@ -81,7 +91,7 @@ func (p *pendingPush) isOfStream() bool { return p.push.Meta.StreamKind() != mes
 
 // postponeUntilSynced makes the channel read the store, because p follows a message that the
 // channel has not emitted yet. It puts p back into the queue, or fails p if that has happened too
-// often. p must be the only push of w.
+// often. p must be the only push of w, which takePushes ensures for a message of a stream.
 func (w *keyBatch) postponeUntilSynced(p *pendingPush) {
 	w.channel.state |= needsSync
 	if p.mayRequeue() {
@@ -99,8 +109,9 @@ func (c *Channel) setStream(is bool) {
 	}
 }
 
-// noteInfo records in the key's channel, if there is one, that the store has reported a stream.
-func (h *Hub) noteInfo(key string, info store.Info) {
+// noteIfStream sets the bit isStream in the key's channel, if there is one and info reports a
+// stream. It never clears the bit.
+func (h *Hub) noteIfStream(key string, info store.Info) {
 	if !info.IsStream {
 		return
 	}
@@ -111,8 +122,8 @@ func (h *Hub) noteInfo(key string, info store.Info) {
 	}
 }
 
-// mustConfirmStream reports whether a push to c is about to be refused only because of the bit
-// isStream. The caller holds the bucket's lock.
+// mustConfirmStream reports whether an unstored push waits in c, and would be refused because of
+// the bit isStream. The caller holds the bucket's lock.
 func (c *Channel) mustConfirmStream() bool {
 	if !c.state.has(isStream) || !c.hasWaitingPushes() {
 		return false
