@@ -11,13 +11,13 @@ import (
 
 // Rights names the classes of clients that may use the keys of a prefix, in the order of the
 // actions. A class that the prefix inherits is followed by its origin, as in `users (from "")`.
-type Rights [Presence + 1]string
+type Rights [numBasicActions]string
 
 // RightsOf returns the rights for the keys that begin with prefix. It ignores markers and personal
 // keys.
 func (a *Access) RightsOf(prefix string, withRules bool) (rights Rights) {
 	policy := a.Namespaces.For(prefix)
-	for action := range Presence + 1 {
+	for action := range numBasicActions {
 		permission, _ := a.permissionFor(Query{Action: action, Key: prefix, WithRules: withRules})
 		rights[action] = permission.Class.String()
 
@@ -44,12 +44,14 @@ type Opening struct {
 }
 
 // Openings returns the prefixes whose stored messages more clients may read with a than before, in
-// byte order. It compares the verdicts for sample clients, so it follows every rule of Decide.
+// byte order. It compares the verdicts for sample clients, so it follows every rule of Decide. A
+// prefix may occur twice, first for readers whom the subscribe hook must admit.
 func (a *Access) Openings(before *Access) (found []Opening) {
 	prefixes := slices.Concat(before.prefixes(), a.prefixes())
 	slices.Sort(prefixes)
 	for _, prefix := range slices.Compact(prefixes) {
-		// A group that needs the hook's consent must not hide a smaller one that needs none.
+		// The widest group comes first. A narrower group is reported too only if it gains more: it is
+		// Allowed, whereas the wider one has only gained AskBackend.
 		reported := Denied
 		for _, r := range sampleReaders {
 			gain := r.gain(prefix, before, a)
@@ -94,12 +96,13 @@ type sampleReader struct {
 	client      Query  // has no Action and no Key
 	keyStart    string // the start of the key, before the prefix
 	keyEnd      string // the end of the key, after the prefix
-	// isUnknown appends the separator of the old settings to the key. With those settings, the key
-	// then names a namespace that does not exist.
-	isUnknown bool
+	// hasUnknownNamespace appends the separator of the old settings to the key. With those settings,
+	// the key then names a namespace that does not exist.
+	hasUnknownNamespace bool
 }
 
-// sampleName is a user ID and the end of a key. No configured prefix contains a zero byte.
+// sampleName serves as a made-up user ID, and as the end of a made-up key. No configured prefix
+// contains a zero byte, so a prefix followed by sampleName never matches a longer prefix.
 const sampleName = "\x00"
 
 // sampleReaders lists the widest groups first. It is never changed.
@@ -108,7 +111,7 @@ var sampleReaders = [...]sampleReader{
 	{description: "every user", keyEnd: sampleName, client: Query{User: "other"}},
 	{description: "clients with a token for the key", keyEnd: sampleName, client: Query{User: "other", Proof: message.TokenProof}},
 	{description: "the user whose personal key it is", keyEnd: sampleName, client: Query{User: sampleName}},
-	{description: "every user, in keys whose namespace does not exist", keyEnd: sampleName, isUnknown: true, client: Query{User: "other"}},
+	{description: "every user, in keys whose namespace does not exist", keyEnd: sampleName, hasUnknownNamespace: true, client: Query{User: "other"}},
 	{description: "other users than those that a key names after #", keyEnd: sampleName + "#owner", client: Query{User: "other"}},
 	{description: "the users that a key names after #", keyEnd: sampleName + "#owner", client: Query{User: "owner"}},
 	{description: "clients without a token, in keys that begin with $", keyStart: privateMarker, keyEnd: sampleName, client: Query{User: "other"}},
@@ -120,7 +123,7 @@ func (s sampleReader) gain(prefix string, old, next *Access) Verdict {
 	q := s.client
 	q.IsConnected = q.User != ""
 	q.Key = s.keyStart + prefix + s.keyEnd
-	if s.isUnknown {
+	if s.hasUnknownNamespace {
 		q.Key += old.Namespaces.Separator()
 	}
 
@@ -144,9 +147,10 @@ func (s sampleReader) gain(prefix string, old, next *Access) Verdict {
 // decideRead returns Denied, AskBackend or Allowed for a client that wants the stored messages of a
 // key in any way. It ignores the Action of q.
 func (a *Access) decideRead(q Query) Verdict {
-	// The server subscribes the client, whatever the namespace says. It does so only for clients
-	// that identify themselves once, which are those with q.WithRules.
-	if a.isSubscribedByServer(q) && q.WithRules && a.MayResume(q, false, nil) {
+	// The node itself subscribes a client with q.WithRules to its personal key, whatever the namespace
+	// says. The client has then not asked to resume.
+	const isRequested = false
+	if a.isSubscribedByServer(q) && q.WithRules && a.MayResume(q, isRequested, nil) {
 		return Allowed
 	}
 
@@ -166,7 +170,8 @@ func (a *Access) decideReadAsSubscriber(q Query) Verdict {
 	history := q
 	history.Action, history.IsSubscribed = History, true
 
-	if a.MayResume(subscribe, true, nil) || a.Decide(history) == Allowed {
+	const isRequested = true
+	if a.MayResume(subscribe, isRequested, nil) || a.Decide(history) == Allowed {
 		return a.Decide(subscribe)
 	}
 	return Denied

@@ -14,7 +14,8 @@ import (
 type Sent struct {
 	Text string
 
-	isScanned, isJWT bool // the result of LooksLikeJWT
+	isScanned bool // isJWT has the result of LooksLikeJWT
+	isJWT     bool
 
 	isVerified   bool // the following fields have the result of JWT.Subscription
 	subscription Subscription
@@ -83,7 +84,8 @@ func (j *JWT) ConnectionCredential(c *Connection) message.Credential {
 // the given time, or without a limit if that time is zero. The result ends no later than the
 // credential that the client has sent, which may be the zero value.
 func (j *JWT) AnswerCredential(sent message.Credential, expires time.Time) message.Credential {
-	// An answer stays bare however often it is renewed, because the client has still sent nothing.
+	// An answer is "bare" if the client has no credential of its own. When the hook renews an answer,
+	// the parameter "sent" is the previous answer, so a bare answer must stay bare.
 	kind := message.HookAnswer
 	if sent.Kind == message.NoCredential || sent.Kind == message.BareHookAnswer {
 		kind = message.BareHookAnswer
@@ -104,7 +106,7 @@ func (j *JWT) AnswerCredential(sent message.Credential, expires time.Time) messa
 func (j *JWT) newCredential(kind message.CredentialKind, signer message.Signer, expires time.Time) message.Credential {
 	c := message.Credential{Kind: kind, Signer: signer}
 	if !expires.IsZero() {
-		// Both fields must stay above 0, which means never.
+		// In both fields, 0 would mean never, so a time in the past must yield at least 1.
 		c.Expires = max(expires.Unix(), 1)
 		c.RecheckIn = min(max(expires.Sub(j.now()), 1), MaxLifetime)
 	}

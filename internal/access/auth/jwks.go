@@ -66,10 +66,11 @@ func secureClient(client *http.Client) *http.Client {
 	if client == nil {
 		client = outbound.NewClient(outbound.Config{UseProxy: true, AcceptGzip: true})
 	}
+	const maxRedirects = 3
 	secure := *client
 	secure.CheckRedirect = func(next *http.Request, via []*http.Request) error {
 		switch {
-		case len(via) > 3:
+		case len(via) > maxRedirects:
 			return errors.New("too many redirects")
 		case via[0].URL.Scheme == "https" && next.URL.Scheme != "https":
 			return errors.New("a redirect from HTTPS to HTTP is refused")
@@ -79,8 +80,9 @@ func secureClient(client *http.Client) *http.Client {
 	return &secure
 }
 
-// keys returns the public keys from the last successful fetch. They are too old if the latest fetch
-// failed and their age has reached maxAge. A maxAge of 0 means no limit.
+// keys returns the public keys from the last successful fetch, even if they are too old to use.
+// They are too old if the latest fetch failed and their age has reached maxAge. A maxAge of 0 means
+// no limit.
 func (s *jwks) keys(maxAge time.Duration) (keys []jwtkey.Key, tooOld bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -149,7 +151,8 @@ var errRateLimited = errors.New("no known key has signed the token, and the keys
 
 // refreshFor is called when the token t matches no known public key. It starts a fetch if the rate
 // limit allows that, or waits for the fetch in progress. It returns nil if a fetch has ended since
-// the token was first seen. The caller can then accept or refuse the token for good.
+// the token was first seen, even a failed one; see lastFailure. Otherwise it returns errRateLimited
+// or the error of ctx, and the token may be valid although no known key matches.
 func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 	hash := sha256.Sum256(append([]byte(t.signed), t.signature...))
 
@@ -217,7 +220,8 @@ func (s *jwks) markFetchStarted() {
 	s.fetchesStarted++
 }
 
-// fetch downloads the set, and wakes the callers that wait for it.
+// fetch downloads and stores the set, calls onFetch, wakes the callers that wait for the fetch, and
+// logs what has changed. The caller must have called markFetchStarted.
 func (s *jwks) fetch(ctx context.Context) {
 	set, err := s.download(ctx)
 	if err != nil {
@@ -244,7 +248,6 @@ func (s *jwks) fetch(ctx context.Context) {
 	s.fetchesEnded++
 	s.mu.Unlock()
 
-	// Only changes are logged.
 	if ctx.Err() != nil {
 		return // The node is stopping.
 	}

@@ -14,10 +14,10 @@ import (
 // jwtKeys holds the part of a JWTConfig that Replace can change. A jwtKeys value is never modified:
 // Replace creates a new one.
 type jwtKeys struct {
-	local            []jwtkey.Key // secrets and public keys
-	remote           *jwks        // the identity provider's key set; nil if no URL is configured
-	hasPublic        bool         // public keys are configured, even if their set is empty
-	maxAge           time.Duration
+	local            []jwtkey.Key  // secrets and public keys
+	remote           *jwks         // the identity provider's key set; nil if no URL is configured
+	hasPublic        bool          // public keys are configured, even if their set is empty
+	maxAge           time.Duration // see JWTConfig.JWKSMaxAge
 	audience, issuer string
 	userClaim        string
 	requiresUser     bool
@@ -25,7 +25,8 @@ type jwtKeys struct {
 
 func (k *jwtKeys) hasAny() bool { return len(k.local) > 0 || k.hasPublic || k.remote != nil }
 
-// newKeysOfBoth reads the keys of cfg for j, and those of cfg.Subscriptions for j.separate. Without
+// newKeysOfBoth reads the keys of both verifiers: those of cfg for j itself, and those of
+// cfg.Subscriptions for j.separate, which verifies only subscription tokens. Without
 // cfg.Subscriptions, the second result has no keys.
 func (j *JWT) newKeysOfBoth(cfg JWTConfig) (keys, separate *jwtKeys, err error) {
 	if keys, err = j.newKeys(cfg); err != nil {
@@ -127,8 +128,8 @@ func (j *JWT) refreshIfDue(ctx context.Context) {
 	j.updateSigners() // the set may have reached its age limit
 }
 
-// refreshInterval returns how often the key set is fetched. It leaves time for another attempt
-// before the set reaches its age limit.
+// refreshInterval returns how often the key set is fetched. That is at least three times within
+// maxAge, which leaves time for another attempt before the set reaches its age limit.
 func (k *jwtKeys) refreshInterval() time.Duration {
 	if k.maxAge == 0 {
 		return jwksRefreshInterval

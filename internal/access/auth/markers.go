@@ -19,22 +19,23 @@ const (
 type marker uint8
 
 const (
-	unmarked marker = iota
-	listed          // the key lists the client's user
-	excluded        // the key is reserved for other clients
+	unmarked marker = iota // the key is not reserved for anybody
+	listed                 // the key lists the client's user
+	excluded               // the key is reserved for other clients
 )
 
 // markerFor returns what the key of q means for its client, in a namespace with
 // namespace.MarkersDefault. The last two parameters are the results of Access.permissionFor.
 func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespace.Permission, hasMarkers bool) marker {
-	// With a separator, "$inbox:a#7" has the policy of "inbox:", but its marker "$" still applies.
-	// That marker is the only reason why a key may not begin with the prefix of its policy.
+	// If namespaces have a separator, the lookup of a policy skips a leading "$". So "$inbox:a#7" has
+	// the policy of "inbox:", but is still reserved for clients with a token. Only such a key can
+	// lack the prefix of its own policy, which is how the next line recognizes it.
 	isMarkedPersonalKey := policy.IsPersonal && !strings.HasPrefix(q.Key, policy.PersonalFrom.Prefix)
 	if isMarkedPersonalKey && !a.IgnoreMarkers {
 		return excluded
 	}
 
-	// The rest of a personal key is one user ID, even if it contains "," or "#".
+	// A personal key ends in a single user ID, even if that ID contains "," or "#".
 	if owner, isPersonal := a.personalOwner(q.Key); isPersonal {
 		if q.isFrom(owner) {
 			return listed
@@ -53,7 +54,7 @@ func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespa
 }
 
 // subscriberMarker returns what the key of q means for a client that wants to subscribe, in a
-// namespace that sets its markers.
+// namespace whose setting markers is not namespace.MarkersDefault.
 func subscriberMarker(q Query, markers namespace.Markers) marker {
 	if strings.HasPrefix(q.Key, privateMarker) {
 		return excluded

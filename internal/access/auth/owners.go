@@ -23,7 +23,8 @@ const noOwnerText = "its namespace sets personal or require_owner, so the key mu
 //	orders:#ada                  subscribe = users                    no
 //	pusher:1:#server-to-user-7   a Pusher app                         no
 //
-// A category is one of several inboxes of a user, such as "inbox:likes#ada".
+// Each of these keys has an owner. A category is one of several inboxes of a user, such as
+// "inbox:likes#ada". A namespace with its prefix, "inbox:likes#", declares the category.
 //
 // OwnerOf does not block, and allocates only for the user of an app.
 func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
@@ -52,8 +53,9 @@ func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
 // key must contain that marker.
 func namedUser(key string) string { return key[strings.LastIndexByte(key, usersMarker)+1:] }
 
-// soleSubscriber returns the user that key names after "#", if that marker admits this user and no
-// other. It returns "" if the namespace has personal = false. The key must contain the marker.
+// soleSubscriber returns the user that key names after "#", if the access rules let this user
+// subscribe without a token for the key, and no other user. It returns "" otherwise, and if the
+// namespace has personal = false. The key must contain "#".
 func (a *Access) soleSubscriber(key string) string {
 	user := namedUser(key)
 	if strings.Contains(user, ",") || a.IsDeclaredShared(key) {
@@ -108,14 +110,14 @@ func (a *Access) OwnershipRules() string {
 	if a.PersonalPrefix != "" {
 		fmt.Fprintf(&rules, "%q: personal_key_prefix\n", a.PersonalPrefix)
 	}
-	var owned []string
+	var owned []string // the prefixes whose keys have an owner
 	for prefix, policy := range a.Namespaces.All() {
 		owner, isPersonal := a.OwnerOf(prefix + sampleSuffix)
 		if owner != "" {
 			owned = append(owned, prefix)
 		}
-		// This includes the shared namespaces that are exceptions to a shorter prefix. The prefixes
-		// come in byte order, so such a shorter prefix is already in the list.
+		// Describe each owned prefix, and each longer prefix within it, because that may be an exception
+		// whose keys are shared. The prefixes come in byte order, so the shorter one is already listed.
 		if hasAnyPrefix(prefix, owned) {
 			fmt.Fprintf(&rules, "%q: %q %t %t %q\n", prefix, owner, isPersonal, policy.IsInbox, a.Namespaces.Separator())
 		}
@@ -228,12 +230,13 @@ func (a *Access) CheckOwner(key string) error {
 }
 
 // IsCutOff reports whether key is what remains of a personal key in a URL whose "#" was not
-// escaped. It is false if a is nil.
+// escaped. A client does not send the "#" and what follows it, so "inbox:#ada" arrives as "inbox:".
+// IsCutOff is false if a is nil.
 func (a *Access) IsCutOff(key string) bool {
 	if a == nil {
 		return false
 	}
-	// A personal prefix ends in "#".
+	// A personal prefix ends in "#". So it equals key+"#" if it begins with key and is one byte longer.
 	isKeyAndMarker := func(prefix string) bool { return len(prefix) == len(key)+1 && strings.HasPrefix(prefix, key) }
 	return isKeyAndMarker(a.PersonalPrefix) || slices.ContainsFunc(a.Namespaces.PersonalPrefixes(), isKeyAndMarker)
 }

@@ -16,6 +16,9 @@ const (
 	// Count is learning the number of subscribers. It needs the right Presence if a namespace sets
 	// that right for the key, and otherwise the right Subscribe.
 	Count
+
+	// numBasicActions is the number of actions before Count. Each has a permission of its own.
+	numBasicActions = Presence + 1
 )
 
 // Query describes a client of a public listener that wants to perform an action on a key.
@@ -25,7 +28,8 @@ type Query struct {
 	User   string        // empty for an anonymous client
 	Proof  message.Proof // the kind of credential that the client has for Key
 	// WithRules means that the setting "rules" applies, and that the markers "$" and "#" also
-	// reserve keys for which no class is set. That is so for clients that identify themselves once.
+	// reserve keys for which no class is set. That is so for clients that identify themselves once
+	// per connection, as Centrifuge clients do, instead of sending a credential with each key.
 	WithRules bool
 
 	IsConnected  bool // the client has identified itself, so Access.RequiresTokens is satisfied
@@ -34,7 +38,8 @@ type Query struct {
 	// AllowsPublish is the field of that name in the client's message.Credential for Key.
 	AllowsPublish bool
 
-	// ignoresPattern keeps key_pattern from hiding the rules of a prefix from its sample key.
+	// ignoresPattern skips the check of key_pattern. Access.OwnerOf sets it, because it also
+	// gets made-up keys that stand for a whole prefix, and the pattern would refuse those.
 	ignoresPattern bool
 }
 
@@ -51,8 +56,8 @@ func (q Query) holdsKey() bool {
 	return q.hasTokenForKey() || isAdmittedSubscriber
 }
 
-// meetsSubscriberClass returns false if class is a class of subscribers to which the client does
-// not belong.
+// meetsSubscriberClass reports whether the client belongs to class, if that is Subscribers or
+// SubscribedUsers. It returns true for all other classes, which decideByClass checks.
 func (q Query) meetsSubscriberClass(class namespace.Class) bool {
 	switch class {
 	case namespace.Subscribers:
@@ -67,7 +72,7 @@ func (q Query) meetsSubscriberClass(class namespace.Class) bool {
 type Verdict uint8
 
 const (
-	Denied     Verdict = iota // no token for the key would help
+	Denied     Verdict = iota // denied, and a token for the key would not change that
 	NeedsToken                // denied, but a token for the key would change that
 	// AskBackend means that a hook decides: the publish hook for Publish, and the subscribe hook for
 	// the other actions.

@@ -53,7 +53,7 @@ func bearerOf(token string) *message.Bearer {
 	if !isMarked || len(token) > maxUserTokenBytes || strings.Count(rest, userTokenSeparator) != 2 {
 		return nil
 	}
-	parts := strings.Split(rest, userTokenSeparator)
+	parts := strings.Split(rest, userTokenSeparator) // RANDOM, SECONDS and USER
 	issuedAt, timeErr := strconv.ParseInt(parts[1], 36, 64)
 	user, userErr := base64.RawURLEncoding.DecodeString(parts[2])
 	if timeErr != nil || userErr != nil || message.CheckUser(string(user)) != nil {
@@ -79,7 +79,8 @@ func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (messag
 	credential, err := t.lookUp(ctx, key, token)
 	if err == nil && bearer != nil {
 		credential.Bearer = bearer
-		t.jwt.noteAccepted(bearer.User, bearer.IssuedAt, 0)
+		const noLifetime = 0 // what JWT.OnAccept promises for registered tokens
+		t.jwt.noteAccepted(bearer.User, bearer.IssuedAt, noLifetime)
 	}
 	return credential, err
 }
