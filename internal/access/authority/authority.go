@@ -8,6 +8,17 @@
 // Package actions and the Redis keyring hold the credentials. Hooks have their own workers, so a
 // slow backend cannot delay reads of the store or the admission of other clients.
 //
+// The package uses these terms:
+//
+//   - A removal is the record of a recent event that ends access, such as the revocation of a token.
+//     See grant.Removals.
+//   - A client is listed if a backend has chosen it as a subscriber of the key, for example in the
+//     claim "channels" of its connection token.
+//   - A visitor has no registered token, on a node with auth = token. It may be anybody who has
+//     opened a public page.
+//   - A stranger has no credential, and comes through a proxy to a node that is open only to its own
+//     machine.
+//
 // # How access ends
 //
 // A request in progress fails, because its grant.Grant calls the same procedure again whenever it
@@ -52,7 +63,7 @@ type Authority struct {
 	Removals *grant.Removals
 	// IsBanned reports whether a ban applies to a credential with the given Unix time of issue.
 	IsBanned func(user string, issuedAt int64) bool
-	// OnStranger is called when Grant returns grant.ErrForwarded. It must not block.
+	// OnStranger is called when Grant refuses a stranger with grant.ErrForwarded. It must not block.
 	OnStranger func()
 }
 
@@ -88,8 +99,8 @@ func (a *Authority) Grant(r grant.Request) (grant.Grant, error) {
 		return grant.Grant{}, a.Refusal(r, verdict)
 	}
 
-	// Anybody can be a visitor, so a visitor must not take messages from the backend's workers. Not
-	// even a hook can allow that.
+	// A member of a consumer group takes messages away from the other members, which may be the
+	// backend's workers. Anybody can be a visitor, so not even a hook can allow a visitor to do that.
 	needsGroups := r.Need&grant.SharedGroups != 0
 	if needsGroups && a.isVisitor(&r) {
 		return grant.Grant{}, ErrVisitor
@@ -140,7 +151,8 @@ func (a *Authority) isStranger(r *grant.Request) bool {
 	if !r.IsForwarded || !a.Access().IsLocalOnly {
 		return false
 	}
-	// Of a valid JWT for a key that needs none, only the signer may remain; see auth.OnlyBearer.
+	// A signer shows that the client has sent a valid JWT, even if the credential has no proof.
+	// auth.OnlyBearer removes the proof if the key needs no token.
 	return r.Rules != grant.Signed && r.Proof() == message.NoProof && r.Credential.Signer == 0
 }
 
@@ -152,7 +164,7 @@ func MayBeRevoked(issuer grant.Issuer, r grant.Request) bool {
 	return err == grant.ErrRemoved || err == auth.ErrWithdrawn
 }
 
-// A Question has what the subscribe hook gets in addition to a request.
+// A Question holds what the subscribe hook needs to know besides the grant.Request.
 type Question struct {
 	From  hooks.Caller
 	Token string // is sent only if the request's credential does not identify the client

@@ -44,8 +44,12 @@ func (a *Authority) MayResume(r grant.Request) bool {
 	return access.Namespaces.For(r.Key).Resume == namespace.ResumeDefault && decide(access, &r, auth.History) == auth.Allowed
 }
 
-// mayResumeByKindOfClient applies auth.Access.MayResume, with what the kind of client can ask for
-// and override.
+// mayResumeByKindOfClient calls auth.Access.MayResume with arguments that depend on r.Rules:
+//
+//	Rules       The client counts as asking to resume      r.ForceRecovery applies
+//	Signed      (it may always resume)
+//	Connected   if it has asked, and is not listed         always
+//	any other   unless it is admitted only as listed       only if it is false
 func mayResumeByKindOfClient(access *auth.Access, r grant.Request) bool {
 	q := queryOf(&r, auth.Subscribe)
 	switch r.Rules {
@@ -102,13 +106,15 @@ func decide(access *auth.Access, r *grant.Request, action auth.Action) auth.Verd
 		return auth.Allowed
 	}
 
-	// A reload has begun to require a credential, so the hook would no longer be asked.
+	// The subscribe hook has admitted a client that had no credential. If the node requires one now,
+	// the settings have been reloaded since, and the hook would no longer be asked about this client.
 	hasOnlyAnAnswer := r.Credential.Kind == message.BareHookAnswer && !q.IsConnected
 	if hasOnlyAnAnswer && access.RequiresTokens {
 		return auth.NeedsToken
 	}
 
-	// The request accompanies a subscription, whose protocol the node does not know.
+	// A request with AnyProtocol, such as an acknowledgement, accompanies a subscription whose
+	// protocol the node does not know.
 	if r.Rules == grant.AnyProtocol && action == auth.Subscribe {
 		return access.DecideAnyProtocol(q)
 	}
@@ -118,7 +124,8 @@ func decide(access *auth.Access, r *grant.Request, action auth.Action) auth.Verd
 		q.Proof = message.IdentityProof
 	}
 
-	// Such a request may also read the history that the subscription's own connection could read.
+	// A request with AnyProtocol may also read the history that the connection of its subscription
+	// could read.
 	accompaniesReader := r.Rules == grant.AnyProtocol && action == auth.History
 	if accompaniesReader && access.ShowsHistoryToConnection(q, r.IsListed()) {
 		return auth.Allowed

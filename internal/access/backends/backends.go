@@ -1,6 +1,8 @@
-// Package backends keeps the addresses of backends in the store, so that they can use the gateway's
-// reserve of connections after a restart, and on the other nodes when their own node stops. That is
-// when they need it most, because all clients reconnect at once.
+// Package backends keeps the addresses of backends in the store.
+//
+// The gateway reserves some connections for the addresses that have sent an API key. With the stored
+// addresses, backends can use that reserve after a restart, and on the other nodes when their own
+// node stops. That is when they need it most, because all clients reconnect at once.
 package backends
 
 import (

@@ -22,8 +22,10 @@ const (
 	// maxRequests is the number of concurrent requests to one URL of a hook. Further calls wait.
 	maxRequests = 256
 	// maxPending limits the calls to one URL that are in progress or waiting. Further calls fail
-	// at once. One client address may use three quarters of the limit.
+	// at once.
 	maxPending = 4096
+	// maxPendingPerAddress is the part of maxPending that one client address may use.
+	maxPendingPerAddress = maxPending * 3 / 4
 	// answerOverhead is the number of bytes that an answer may have besides its data.
 	answerOverhead = 256 << 10
 	// idleTimeout is how long an unused connection stays open. Node.js and other servers close idle
@@ -40,7 +42,7 @@ func newHTTPClient() *http.Client {
 type hook struct {
 	failureLog pace.Throttle
 
-	mu      sync.Mutex // guards the maps
+	mu      sync.Mutex // guards the maps, whose keys are URLs
 	queues  map[string]*queue
 	streaks map[string]streak
 	answers map[string]answers // only for the refresh hooks
@@ -68,7 +70,7 @@ type queue struct {
 func (q *queue) enter(from fair.Address) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.pending >= maxPending || q.byAddress[from] >= maxPending*3/4 {
+	if q.pending >= maxPending || q.byAddress[from] >= maxPendingPerAddress {
 		return false
 	}
 	if q.byAddress == nil {
@@ -106,7 +108,9 @@ func (f *failure) Is(target error) bool {
 }
 
 // call sends a request to a hook, and passes the JSON field "result" of the answer to the function
-// "read", or nil if the answer is empty. If that function fails, the answer counts as invalid.
+// "read", or nil if the answer is empty. If that function fails with another error than
+// a *Refusal, the answer counts as invalid. call records the outcome in the hook's health, the log
+// and the metrics.
 func (c *Client) call(ctx context.Context, kind Kind, from *Caller, r request, read func(*result) error) error {
 	began := time.Now()
 	pending := c.metrics.pending.WithLabelValues(kind.String())

@@ -6,8 +6,9 @@
 //	                                                          ├─ *Refusal: the backend said no
 //	                                                          └─ ErrFailed: try again later
 //
-// Each hook has its own slots, so a handler that hangs delays only the clients that need it. One
-// timeout covers the wait and the request. Requests are never repeated.
+// A slot is the right to have one request in progress. Each hook has its own slots, so a handler
+// that hangs delays only the clients that need it. One timeout covers the wait and the request.
+// Requests are never repeated.
 package hooks
 
 import (
@@ -114,8 +115,8 @@ var ErrRefused = errors.New("the backend refused")
 // Client calls the hooks. It is safe for concurrent use. The methods that are named after a hook
 // block for up to Settings.Timeout. Their error wraps a *Refusal or ErrFailed.
 type Client struct {
-	// IsAppUser reports whether a user belongs to an app, so that Connect must not return that
-	// user. It may be nil, and must be set before the first call.
+	// IsAppUser reports whether a user belongs to a Pusher app, so that Connect must not return
+	// that user. It may be nil, and must be set before the first call.
 	IsAppUser func(user string) bool
 
 	settings atomic.Pointer[Settings]
@@ -144,7 +145,8 @@ func New(s Settings, log *slog.Logger) *Client {
 	return c
 }
 
-// Use replaces the settings, and forgets earlier failures. Calls in progress keep the old settings.
+// Use replaces the settings, and forgets the failures that Err reports. Calls in progress keep the
+// old settings.
 func (c *Client) Use(s Settings) {
 	c.settings.Store(&s)
 	for i := range c.hooks {

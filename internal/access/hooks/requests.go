@@ -14,8 +14,8 @@ import (
 	"gopush/internal/message"
 )
 
-// errExpired replaces an answer whose expire_at has passed. Centrifugo uses the same code.
-var errExpired = fmt.Errorf("%w: %w", auth.ErrExpired, &Refusal{Code: 110, Text: "expired"})
+// errExpired replaces an answer whose expire_at has passed.
+var errExpired = fmt.Errorf("%w: %w", auth.ErrExpired, &Refusal{Code: codeExpired, Text: "expired"})
 
 // hasPassed reports whether t is a time in the past. The zero time means never.
 func hasPassed(t time.Time) bool { return !t.IsZero() && !t.After(time.Now()) }
@@ -44,7 +44,7 @@ func (c *Client) Connect(ctx context.Context, from Caller, sent ConnectRequest) 
 	question := request{Name: sent.Name, Version: sent.Version, Data: sent.Data, Channels: sent.Channels}
 	err = c.call(ctx, Connect, &from, question, func(r *result) (err error) {
 		if r == nil {
-			return c.refuseEmptyAnswer()
+			return c.checkEmptyAnswer()
 		}
 		found, err = r.connected()
 		found.IssuedAt = issuedAt
@@ -59,13 +59,13 @@ func (c *Client) Connect(ctx context.Context, from Caller, sent ConnectRequest) 
 	return found, err
 }
 
-// refuseEmptyAnswer returns the error for an empty answer of the connect hook, or nil if such an
+// checkEmptyAnswer returns the error for an empty answer of the connect hook, or nil if such an
 // answer admits an anonymous client.
-func (c *Client) refuseEmptyAnswer() error {
+func (c *Client) checkEmptyAnswer() error {
 	if c.settings.Load().AdmitsByDefault {
 		return nil
 	}
-	return &Refusal{Code: 3501, Text: "bad request", Disconnect: true} // as in Centrifugo
+	return &Refusal{Code: codeBadRequest, Text: "bad request", Disconnect: true} // as in Centrifugo
 }
 
 // connected reads the result of the connect hook.
@@ -172,7 +172,8 @@ func (c *Client) Subscribe(ctx context.Context, from Caller, sent SubscribeReque
 			return errNoResult
 		}
 		found.Expires = r.expires()
-		// A backend may well answer "allow": true, which admits the client and grants nothing more.
+		// The error is ignored, because a backend may well answer "allow": true instead of a list. That
+		// admits the client and grants nothing more.
 		_ = json.Unmarshal(r.Allow, &found.Allow)
 		found.Options, err = r.options()
 		return err

@@ -1,5 +1,8 @@
 // Package readers warns when a change of settings lets more clients read stored messages. To notice
 // such a change across a restart, it keeps the latest settings in the store, beside the messages.
+//
+// Settings "open" a key if they let clients read it who could not do so before. With the saved
+// settings, CheckWasOpen also keeps a node that has lost its configuration from opening all keys.
 package readers
 
 import (
@@ -27,7 +30,8 @@ func NewLog(initial Settings, items store.Items, log *slog.Logger) *Log {
 	return &Log{log: log, items: items, initial: initial, current: initial, unsaved: make(chan Settings, 1)}
 }
 
-// Reload warns of the keys that the next settings open. It does not wait for the store.
+// Reload warns of the keys that the next settings open, and passes these settings to Run, which
+// saves them. It does not wait for the store. Calls of Reload must not overlap.
 func (r *Log) Reload(next Settings) {
 	r.warn(r.current, next)
 	r.current = next
@@ -47,8 +51,8 @@ func (r *Log) warn(before, next Settings) {
 
 // Run compares the settings at the start with those in the store, and then saves each change.
 func (r *Log) Run(ctx context.Context) {
-	// CheckWasOpen also needs the settings of a node that has stopped right after its start. So the
-	// calls of the store end only stopDelay after ctx.
+	// Even a node that stops right after its start must save its settings, because the next node's
+	// CheckWasOpen reads them. So storeCtx ends only stopDelay after ctx.
 	storeCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	stopWatching := context.AfterFunc(ctx, func() { time.AfterFunc(stopDelay, cancel) })

@@ -17,8 +17,9 @@ func (errNeededTokens) Error() string {
 
 func (errNeededTokens) Is(target error) bool { return target == store.ErrIncompatible }
 
-// CheckWasOpen returns an error if the last node of the store has required tokens. It is for a node
-// that needs none only by default, and has probably been started without its configuration.
+// CheckWasOpen returns an error if the node that has used the store last had auth = token. A node
+// calls it if it has no setting auth, and would therefore serve all data without tokens. After an
+// error, that node has probably been started without its configuration.
 func CheckWasOpen(ctx context.Context, items store.Items) error {
 	last, _, err := newSavedSettings(items).load(ctx)
 	if err != nil {
@@ -35,8 +36,9 @@ func (s Settings) CheckOpen() error {
 	return nil
 }
 
-// Peek returns the settings of the last node of a store that this process has not opened, or the
-// zero value. The function peek returns the items of a set.
+// Peek returns the saved settings of a store that this process has not opened. It returns the zero
+// value if there are none, or if they are invalid. The function peek returns the items of a set, and
+// any error is that function's.
 func Peek(peek func(set string) ([]store.Item, error)) (last Settings, err error) {
 	items, err := peek(readersSet)
 	if len(items) == 0 || json.Unmarshal(items[0].Value, &last) != nil {
