@@ -62,13 +62,15 @@ func (a Action) Log(log *slog.Logger) {
 
 type versionsKey struct{}
 
-// WithVersions returns a context for an action, in which NoteVersions appends to ids.
+// WithVersions returns a context for an action, in which NoteVersions appends to ids. Each version of
+// an edited or replaced message has its own ID, so an action can affect IDs that its request does
+// not name.
 func WithVersions(ctx context.Context, ids *[]int64) context.Context {
 	return context.WithValue(ctx, versionsKey{}, ids)
 }
 
-// NoteVersions records that the action of ctx has also affected these versions of the messages that
-// its request names. Only the goroutine of the action may call it.
+// NoteVersions records that the action of ctx has also affected the versions with these IDs. Only the
+// goroutine of the action may call it.
 func NoteVersions(ctx context.Context, ids []int64) {
 	if noted, ok := ctx.Value(versionsKey{}).(*[]int64); ok {
 		*noted = append(*noted, ids...)

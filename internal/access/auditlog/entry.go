@@ -18,8 +18,8 @@ type Entry struct {
 	By       string          `json:"by"` // name of the API key
 	Address  string          `json:"address,omitempty"`
 	Action   string          `json:"action"`
-	Keys     []string        `json:"keys,omitempty"` // at most maxEntryKeys
-	More     int             `json:"more_keys,omitempty"`
+	Keys     []string        `json:"keys,omitempty"`      // at most maxEntryKeys
+	More     int             `json:"more_keys,omitempty"` // how many keys did not fit into Keys
 	User     string          `json:"user,omitempty"`
 	Messages []string        `json:"messages,omitempty"` // at most maxEntryKeys IDs; empty means all
 	Reason   string          `json:"reason,omitempty"`   // reason that the administrator gave
@@ -34,10 +34,12 @@ func (e *Entry) formatID() string { return strconv.FormatInt(e.Time.UnixMicro(),
 
 // parseID returns an entry with the time and node in id. ok is false if id is malformed.
 func parseID(id string) (e Entry, ok bool) {
-	const microsDigits = 15 // This rules out a date or a Unix time in seconds.
+	// The time is in Unix microseconds. A caller who passes a date or a Unix time in seconds by
+	// mistake has fewer digits, and gets an error instead of an empty page.
+	const minDigits = 15
 	micros, node, hasNode := strings.Cut(id, "-")
 	n, err := strconv.ParseInt(micros, 10, 64)
-	if err != nil || !hasNode || len(micros) < microsDigits {
+	if err != nil || !hasNode || len(micros) < minDigits {
 		return Entry{}, false
 	}
 	return Entry{Time: time.UnixMicro(n), Node: node}, true

@@ -24,11 +24,11 @@ import (
 type Journal struct {
 	// A goroutine that needs both locks takes fileMu first.
 
-	mu      sync.Mutex // guards the next four fields
-	node    string
-	entries recent
-	newest  time.Time // the time of the newest entry
-	pending []byte    // lines that are not written to the file yet
+	mu         sync.Mutex // guards the next four fields
+	node       string
+	entries    recent
+	newestTime time.Time // the time of the newest entry
+	pending    []byte    // lines that are not written to the file yet
 
 	fileMu         sync.Mutex // held while files are written; guards the following fields
 	dir            string     // empty if the journal has no files
@@ -53,10 +53,11 @@ const (
 // If dir is "" or does not exist, entries are kept only in memory. Damaged lines are skipped. After
 // an error, j is still usable, but lacks the entries that could not be read.
 func (j *Journal) Open(dir, node string) error {
-	older, oldErr := readEntries(dir, previousFile)
-	newest, err := readEntries(dir, currentFile)
-	all := append(older, newest...)
-	slices.SortFunc(all, func(a, b Entry) int { return b.Compare(&a) }) // oldest first
+	previous, previousErr := readEntries(dir, previousFile)
+	current, currentErr := readEntries(dir, currentFile)
+	all := append(previous, current...)
+	oldestFirst := func(a, b Entry) int { return b.Compare(&a) } // Compare puts the newest first.
+	slices.SortFunc(all, oldestFirst)
 
 	j.fileMu.Lock()
 	defer j.fileMu.Unlock()
@@ -67,12 +68,12 @@ func (j *Journal) Open(dir, node string) error {
 	// An entry that was added during a rotation is in both files.
 	for _, e := range slices.CompactFunc(all, func(a, b Entry) bool { return a.Compare(&b) == 0 }) {
 		j.entries.add(e)
-		j.newest = e.Time
+		j.newestTime = e.Time
 	}
 	j.dir = dir
-	j.lines = len(newest)
+	j.lines = len(current)
 	j.hasPartialLine = true // The last process may have ended within a line.
-	return errors.Join(oldErr, err)
+	return errors.Join(previousErr, currentErr)
 }
 
 func readEntries(dir, name string) (all []Entry, err error) {
@@ -109,18 +110,19 @@ func readTail(dir, name string) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(file, max(0, info.Size()-maxJournalBytes), maxJournalBytes))
 }
 
-// Add records an action. If it returns an error, the action is kept only in memory.
+// Add records an action in memory, and then in the file. Concurrent calls may share one write. If it
+// fails, their actions are kept only in memory, and only the call that made it returns the error.
 func (j *Journal) Add(a Action) error {
 	e := a.toEntry()
 
 	j.mu.Lock()
 	e.Node = j.node
 	e.Time = time.Now().UTC().Truncate(time.Microsecond)
-	if !e.Time.After(j.newest) {
-		e.Time = j.newest.Add(time.Microsecond)
+	if !e.Time.After(j.newestTime) {
+		e.Time = j.newestTime.Add(time.Microsecond) // The time makes the ID, so it must not repeat.
 	}
 	e.ID = e.formatID()
-	j.newest = e.Time
+	j.newestTime = e.Time
 	j.entries.add(e)
 	j.pending = append(append(j.pending, e.marshal()...), '\n')
 	j.mu.Unlock()
@@ -151,7 +153,7 @@ func (j *Journal) flush() error {
 	return nil
 }
 
-// appendToFile appends lines to the newest file, and first rotates that file if it is full.
+// appendToFile appends lines to currentFile, and first rotates that file if it is full.
 func (j *Journal) appendToFile(lines []byte) error {
 	root, err := os.OpenRoot(j.dir) // prevents symbolic links from leaving the directory
 	if errors.Is(err, fs.ErrNotExist) {
@@ -179,7 +181,7 @@ func (j *Journal) appendToFile(lines []byte) error {
 // rotate replaces previousFile by the entries in memory, and then removes currentFile.
 func (j *Journal) rotate(root *os.Root) error {
 	const temporaryFile = previousFile + ".tmp"
-	kept, _ := j.Find(Query{Limit: maxEntries}) // Only an ID can be malformed.
+	kept, _ := j.Find(Query{Limit: maxEntries}) // Find fails only for a malformed Query.After.
 	file, err := root.OpenFile(temporaryFile, os.O_TRUNC|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -211,23 +213,24 @@ type Query struct {
 	// OwnersOf returns the users for whom a key is reserved. An action on such a key concerns them
 	// too. It may be nil.
 	OwnersOf func(key string) []string
-	// After selects the entries that follow the entry with this ID. That entry may belong to
-	// another node, or may no longer exist.
+	// After is the ID of the last entry of the previous page. A listing has the newest entry first,
+	// so After selects the older entries. That entry may belong to another node, or may no longer
+	// exist.
 	After string
 	Limit int
 }
 
 // Find returns at most q.Limit entries, newest first.
 func (j *Journal) Find(q Query) (found []Entry, err error) {
-	last, ok := parseID(q.After)
+	lastListed, ok := parseID(q.After)
 	if !ok && q.After != "" {
 		return nil, ErrID
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.entries.find(q.Limit, func(e *Entry) bool {
-		followsLast := q.After == "" || last.Compare(e) < 0
-		return followsLast && q.matchesKey(e) && q.matchesUser(e)
+		isUnlisted := q.After == "" || lastListed.Compare(e) < 0
+		return isUnlisted && q.matchesKey(e) && q.matchesUser(e)
 	}), nil
 }
 

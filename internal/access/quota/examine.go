@@ -14,9 +14,10 @@ const (
 	// writeDelay is how long an object may take to appear in the store after it was charged.
 	writeDelay = 30 * time.Second
 
-	// These are the longest times between two looks at a sample's object; see keeper.isDue.
+	// A look asks the store whether the object of a sample still exists. These are the longest times
+	// between two looks; see keeper.isDue.
 	maxPause    = 10 * time.Minute
-	urgentPause = 3 * time.Second
+	urgentPause = 3 * time.Second // if the sample's owner is at the limit
 
 	// maxExamined limits the samples that are examined in one syncInterval. The others wait.
 	maxExamined = 64
@@ -79,7 +80,7 @@ func (s *sample) note(found finding) {
 // mayStillArrive reports whether the object of s may be missing only because its write has not
 // reached the store yet.
 func (s *sample) mayStillArrive(now time.Time) bool {
-	// Pending entries are charged after their write.
+	// Pending entries are charged after their write, so they were stored even if no look saw them.
 	wasStored := s.isSeen || s.Place.Form == formPending
 	return !wasStored && now.Sub(s.created) < writeDelay
 }
@@ -113,8 +114,9 @@ func (k *keeper) isDue(s *sample, now time.Time) bool {
 	}
 
 	if s.examined.IsZero() {
-		// The first look chooses the ID of a message, so the message needs time to be stored. The
-		// age is negative if the sample comes from a node whose clock is ahead.
+		// The first look takes the key's last ID for that of the message (see place.lookUpMessage), so
+		// the message needs time to be stored. The age is negative if the sample comes from a node
+		// whose clock is ahead.
 		isNewMessage := s.Place.Form == formMessage && now.Sub(s.created).Abs() < syncInterval
 		return !isNewMessage
 	}

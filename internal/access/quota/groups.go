@@ -11,6 +11,10 @@ import (
 
 // ChargedGroups is a store of consumer groups that charges new groups, consumers and pending
 // entries to an owner. It refuses nothing, so the caller must call Limiter.Check first.
+//
+// Reads and claims are charged by the messages that they return. If their outcome is unknown, they
+// return none, so their pending entries stay uncharged, and so does a new consumer until its next
+// delivery. The shares leave room for an estimate that is too low.
 type ChargedGroups struct {
 	store.Groups
 	Limiter *Limiter // may be nil
@@ -72,6 +76,11 @@ func (g ChargedGroups) AutoClaim(ctx context.Context, c message.PendingClaim, fr
 	return claimed, gone, next, err
 }
 
+// entriesPerPart is how many pending entries are charged as one object. Such a part stays charged as
+// long as any of its entries is pending. The parts are small, so that one entry that is never
+// acknowledged does not keep a whole large read charged.
+const entriesPerPart = 64
+
 // ChargeRead charges the consumer and the pending entries of a read that has delivered the given
 // messages. It is for reads that do not pass through ChargedGroups, such as batches.
 func (l *Limiter) ChargeRead(owner Owner, r *message.GroupRead, delivered []message.Message) {
@@ -82,9 +91,7 @@ func (l *Limiter) ChargeRead(owner Owner, r *message.GroupRead, delivered []mess
 	if r.NoAck {
 		return
 	}
-	// A part stays charged as long as any of its entries is pending. The parts are small, so that
-	// one entry that is never acknowledged does not keep a whole large read charged.
-	for part := range slices.Chunk(delivered, 64) {
+	for part := range slices.Chunk(delivered, entriesPerPart) {
 		// Claimed messages need not be in the order of their IDs.
 		first, last := part[0].ID, part[0].ID
 		for i := range part {

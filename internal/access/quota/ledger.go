@@ -14,7 +14,8 @@ const (
 	// samplesPerStore is the number of samples in a store that clients have filled completely. A
 	// user with a quarter of such a store has 512 samples, so the estimate is off by about 4 %.
 	samplesPerStore = 2048
-	// minQuantum keeps the samples from taking much of a tiny store themselves.
+	// minQuantum is the smallest ledger.quantum. It keeps the samples from taking much of a tiny store
+	// themselves.
 	minQuantum = 2 << 10
 	// newsDelay is the time after which all nodes know of a sample.
 	newsDelay = 3 * syncInterval
@@ -57,7 +58,7 @@ type account struct {
 // for as long as it exists. So the ledger has a few thousand samples, however many users and objects
 // there are, and every node can hold all of them. It is safe for concurrent use.
 type ledger struct {
-	quantum atomic.Int64
+	quantum atomic.Int64 // the bytes for which one sample of a small object stands
 	// salt keeps clients from choosing names that are never sampled. All nodes use the same salt,
 	// so that they sample the same objects, and an object that is charged again counts only once.
 	salt atomic.Pointer[string]
@@ -124,8 +125,9 @@ func (l *ledger) identify(p *place) (id sampleID) {
 	return sampleID(sum[:len(id)])
 }
 
-// weigh returns the bytes for which s counts. If the store has shrunk, a sample counts less than its
-// weight, so that a single old sample cannot take an innocent user to the limit.
+// weigh returns the bytes for which s counts: its weight, but at most two of today's quanta, and at
+// least the size of its object. The quantum shrinks with the store, and a single sample from before
+// must not take an innocent user to the limit.
 func (l *ledger) weigh(s *sample) int64 { return max(s.Bytes, min(s.Weight, 2*l.quantum.Load())) }
 
 // countLocked adds s to the total, and to the account of its owner.
@@ -196,7 +198,8 @@ func (l *ledger) list() []*sample {
 }
 
 // setCapacity chooses the quantum for a store of the given size. The quantum also grows with the
-// total, which bounds the number of samples if the estimates are too high.
+// total, so that there are at most about twice samplesPerStore samples, even if the ledger counts more
+// bytes than the store can hold.
 func (l *ledger) setCapacity(capacity int64) {
 	l.quantum.Store(max(capacity/samplesPerStore, l.totalBytes()/(2*samplesPerStore), minQuantum))
 }

@@ -8,7 +8,7 @@ import (
 
 // These constants are the bytes that a store needs for an object, besides names and contents. They
 // were measured with Redis, which needs the most. Redis also repeats the name of a key or a set in
-// several of its own keys.
+// several of its own keys, which is why the functions below count some names two or three times.
 const (
 	// messageOverhead also keeps tiny messages from being almost free under client_publish_bytes.
 	messageOverhead = 256
@@ -61,8 +61,8 @@ func Timed(kind Kind, key string, bytes int, keep time.Duration) Object {
 }
 
 // wakeUpObject returns the object for what remains of a wake-up for a day: the webhook's result and
-// the idempotency key of its event. A key has about one wake-up in each delay, however many messages
-// it gets.
+// the idempotency key of its event. The delay is the WakeAfter of the key's namespace. A key has about
+// one wake-up in each delay, however many messages it gets.
 func wakeUpObject(key string, delay time.Duration) Object {
 	const overhead, keep = 500, 24 * time.Hour
 	return Object{

@@ -134,15 +134,16 @@ func (l *Limiter) measure() {
 	l.report.Store(l.newReport(store, space, limits))
 }
 
-// applyTotal returns the space of the store, or that under Limits.Total if it leaves less room.
-// That limit is treated as a store that holds only the data of clients, and has a reserve on top.
+// applyTotal returns the space that limits clients: that of the store, or that under Limits.Total,
+// whichever leaves less room. So that the same arithmetic serves both, Limits.Total is described as
+// an imaginary store that holds only the data of clients. For example, a Total of 80 MB with a
+// reserve of 20 % becomes a store of 100 MB.
 func (l *Limiter) applyTotal(store spaceEstimate, limits Limits) spaceEstimate {
 	// With a reserve of 100 %, no capacity would leave room for Total.
 	if limits.Total == 0 || limits.Reserve == 100 {
 		return store
 	}
 
-	// The capacity is chosen so that Total remains when the reserve is subtracted.
 	total := spaceEstimate{capacity: limits.Total * 100 / int64(100-limits.Reserve), isTotal: true}
 	total.free = max(total.capacity-l.ledger.totalBytes(), 0)
 

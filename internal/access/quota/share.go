@@ -12,8 +12,9 @@ import (
 const (
 	// assumedCapacity stands in for the capacity of a store that reports none.
 	assumedCapacity = 1 << 30
-	// minShareQuanta is the smallest share, in quanta of the ledger. It is about 1 % of the store.
-	// A user with little data never has that many samples by chance.
+	// minShareQuanta is the smallest share, as a multiple of ledger.quantum, the bytes for which one
+	// sample stands. It is about 1 % of the store. A user with little data never has that many samples
+	// by chance.
 	minShareQuanta = 16
 
 	// refusalMemory is how long an owner is reported after a refusal.
@@ -90,23 +91,24 @@ func (l *Limiter) fitsShareLocked(owner Owner, kind Kind, n int64, limits Limits
 		return true
 	}
 
-	// An owner needs a little of the other kinds to receive messages, even if the share is used up.
+	// To receive messages, an owner needs a little data of other kinds, such as positions, even if the
+	// share is used up.
 	if kind != Messages && held.ofKind < l.minShare() {
 		return true
 	}
 
 	// This node does not know yet what the owner has just stored through other nodes. It assumes
 	// that each of them has taken as much as this node. A few recent samples may have been taken by
-	// chance, so half of the smallest share does not count.
+	// chance, so the recent bytes count only above half of the smallest share.
 	recentHere := max(held.recent-l.minShare()/2, 0)
 	recentElsewhere := recentHere * l.others.Load()
 	return held.total+recentElsewhere+n <= l.shareLocked(limits)
 }
 
-// shareLocked returns how many bytes one owner may have: half of what clients can still store. An
-// owner that has a third of the space for clients leaves two thirds, and so has reached the share.
-// A second owner gets a third of the rest, and so on. Space remains for others even if the ledger
-// underestimates an owner several times over.
+// shareLocked returns how many bytes one owner may have: half of what clients can still store. The
+// share thus shrinks as the owner stores more. Of 90 MB, the first owner gets 30, which is half of
+// the remaining 60. A second owner gets 20 of those, and so on. Space remains for others even if the
+// ledger underestimates an owner several times over.
 func (l *Limiter) shareLocked(limits Limits) int64 {
 	// Without a known capacity, the share is a quarter of a store that is assumed to be large enough.
 	if l.space.capacity == 0 {
