@@ -16,8 +16,10 @@ import (
 const (
 	// pageReserve is the minimum number of bytes reserved for a page that is being read. Package
 	// channel reads 64 KiB of payload for a page.
-	pageReserve        = 80 << 10
+	pageReserve = 80 << 10
+	// memoryPollInterval is how often a loop checks whether its queued catch-ups can continue.
 	memoryPollInterval = 20 * time.Millisecond
+	// maxMemoryWait is how long output waits for memory before connections are closed to free some.
 	maxMemoryWait      = 5 * time.Second
 	liveReserveDivisor = 4 // catch-ups leave 1/liveReserveDivisor of max_memory_bytes free
 
@@ -51,7 +53,8 @@ func (cu *catchUps) MayUse(l *loop, size int) bool {
 
 // numSendable returns how many of the missed messages c should get now, which is at least one if
 // there are any. The others are read again later, so they wait in the store and not in memory.
-// The count includes the message that exceeds the room.
+// The room is what the socket may get now, but at least shortPage. The count includes the first
+// message that exceeds it.
 func (cu *catchUps) numSendable(l *loop, c *conn, missed []message.Message) (n int) {
 	room := max(l.sockets.Allow(l, c, sizeOf(missed)), shortPage)
 	for ; n < len(missed) && room >= 0; n++ {
@@ -127,7 +130,8 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 // freeMemory closes connections so that the first queued catch-up can read its page. It reports
 // whether there is more to do in the next turn.
 func (cu *catchUps) freeMemory(l *loop, budget int) (more bool) {
-	// If one address uses nearly all memory, the other clients are not at fault.
+	// TopAddress exists if one address uses nearly all memory. The other clients are then not at
+	// fault, so only connections of that address are closed.
 	if top := l.g.memory.TopAddress.Load(); top.exists() {
 		top.free(pageReserve, func() {})
 		return false
@@ -150,7 +154,8 @@ func (cu *catchUps) neededByFirst(l *loop) int {
 // maxShortageWait, while no waiting catch-up of any loop has obtained memory. All loops count,
 // because a loop that frees memory gives it to its own catch-ups before the other loops notice.
 func (cu *catchUps) isStalled(l *loop) bool {
-	// When a shortage ends, the clients still need time to receive the pages that it has held back.
+	// The longer wait applies while the kernel's memory is short, and for a while afterwards, because
+	// the clients still need time to receive the pages that were held back.
 	wait := maxMemoryWait
 	if time.Since(cu.lastShortage) < maxMemoryWait {
 		wait = maxShortageWait

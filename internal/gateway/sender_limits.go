@@ -11,10 +11,11 @@ import "time"
 //     is short (sockets.go). It counts only against max_memory_bytes.
 //   - All other output is unread, and also counts against the client's own limits.
 //
-// During such a shortage, new output for a client of a public listener is held back unless the
-// client lags, which means that the node has been waiting for the client for about a second
-// (TrackLag). Whatever the client receives reduces its unread output first. So a client that reads
-// faster than its messages arrive is never closed for a backlog that the node has caused.
+// A shortage is a time in which the kernel's memory is short. During one, new output for a client of
+// a public listener is held back unless the client lags, which means that the node has been waiting
+// for the client for about a second (TrackLag). Whatever the client receives reduces its unread
+// output first. So a client that reads faster than its messages arrive is never closed for a backlog
+// that the node has caused.
 //
 // A client is closed with the reason Slow in these cases:
 //

@@ -16,8 +16,8 @@ import (
 
 const (
 	// briefStall is the time after which a client whose program does not read counts as stalled. A
-	// silent client gets maxStall instead, because it may be in a tunnel, where it would miss the
-	// reset.
+	// silent client, which acknowledges nothing, gets maxStall instead. It may only have lost its
+	// signal, as in a tunnel, and would then miss the reset of its connection.
 	briefStall = time.Second
 
 	// orphanLifetime is about how long Linux keeps the output of a closed socket for a client that
@@ -40,7 +40,8 @@ type stalledClose struct {
 func hasStoppedReading(p poll.Progress) bool { return p.IsBlocked && p.Stalled >= briefStall }
 
 // closeStalled closes stalled clients during a shortage, while they hold memory that other clients
-// need. It keeps the smallest ones. For each further one, the first matching row applies:
+// need. It visits them from the smallest to the largest, and adds up the memory of those that it keeps.
+// For each client, the first matching row applies:
 //
 //	With the kept ones, it holds   | Waiting for memory | Stalled for   | Result
 //	over 3/4 of the sockets' limit | any                | any time      | closed
@@ -84,7 +85,8 @@ func (sb *socketBudget) closeStalled(ctx context.Context) {
 func (sb *socketBudget) findStalled(ctx context.Context) []busySocket {
 	maxSilence := maxStall
 	if sb.Measured() > sb.Limit()-smallWrite {
-		maxSilence = 2 * briefStall // Without a reserve, the node cannot even answer heartbeats.
+		// Not even a small write fits, so the node cannot answer heartbeats, and must act sooner.
+		maxSilence = 2 * briefStall
 	}
 
 	var mu sync.Mutex
