@@ -49,7 +49,9 @@ type Writer interface {
 // accepted, and the caller must then store it. e.Prev must be the key's last ID.
 func Replace(w Writer, e *store.Entry) bool {
 	if e.Prev == 0 && e.Meta.IsEdit() {
-		return false // A key without a record must get no rows, because nothing would remove them.
+		// The store has no record of the key, so there is nothing to edit. Return before the state is
+		// saved, because nothing would remove the rows of such a key.
+		return false
 	}
 
 	s := readState(w)
@@ -68,8 +70,8 @@ func Replace(w Writer, e *store.Entry) bool {
 	if isAccepted {
 		e.Replaced = s.supersede(w, x, &e.Message)
 	}
-	// x still has the old row, so this means that supersede has just added a chunk.
-	if isAccepted && x.needsChunk() {
+	hasAddedChunk := isAccepted && x.needsChunk() // x is a copy, which supersede has not changed.
+	if hasAddedChunk {
 		forgetChunks(w, x.hash, store.SignalIDsFrom(&e.Message))
 	}
 	s.save(w) // Adopting and pruning have changed the state even if e is refused.
@@ -147,8 +149,8 @@ func (s *state) supersede(w Writer, x series, m *message.Message) (removed store
 	return store.VersionOf(x.current)
 }
 
-// addRun stores a run, and merges it with its neighbours. No run ends after the ID "newest".
-// A merged row is not counted in s.added.
+// addRun stores a run, and merges it with its neighbours. A merged row is not counted in s.added.
+// No run ends after the ID "newest", so a run that ends there needs no search for a later neighbour.
 func (s *state) addRun(w Writer, run store.Run, newest int64) {
 	s.added++
 	if left := w.Row(runName(run.Before)); left != nil {

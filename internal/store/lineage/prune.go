@@ -34,8 +34,8 @@ func (s *state) prune(w Writer) {
 // maxForgottenChunks limits the work of a commit in a long series that was never pruned.
 const maxForgottenChunks = 512
 
-// forgetChunks removes the chunks of a series that have only IDs below the given one, except for
-// the first chunk.
+// forgetChunks removes the chunks of a series that have only IDs below the given one. It keeps the
+// first chunk, from which Export takes the ID with which the series begins.
 func forgetChunks(w Writer, hash string, below int64) {
 	if below == 0 {
 		return // The series keeps all its IDs.

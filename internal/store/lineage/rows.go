@@ -17,7 +17,7 @@ const (
 // state is the row that every key with versions has.
 type state struct {
 	indexed int64 // all versions up to this ID are in their series
-	adopted int64 // see store.Lineage
+	adopted int64 // the ID of the last version that state.adopt has found; see store.Lineage
 	expires int64 // no version expires after this time, in Unix milliseconds
 	added   int64 // the number of series and runs that were added since the last pruning
 	// The next pruning continues at the rows whose names, after the prefix, begin with these
@@ -35,13 +35,16 @@ func (s *state) save(w Writer) {
 	w.PutRow(stateName, []int64{s.indexed, s.adopted, s.expires, s.added, s.runCursor, s.seriesCursor})
 }
 
+// hashOf returns the HASH in the names of the rows of a series.
 func hashOf(series string) string {
 	sum := sha256.Sum256([]byte(series))
 	return string(sum[:16])
 }
 
+// encodeID returns id as a part of a row's name. These parts sort in the order of their IDs.
 func encodeID(id int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(id))) }
 
+// decodeID returns the number in the first eight bytes of s.
 func decodeID(s string) int64 {
 	var b [8]byte
 	copy(b[:], s)

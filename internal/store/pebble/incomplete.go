@@ -24,6 +24,10 @@ import (
 //	an outdated or shortened older journal   journalFiles.replay, because it has no end mark
 //	a changed record in a journal            journalFiles.replayOne
 //
+// The manifest is pebble's list of its tables, and a marker is an empty file whose name says which
+// manifest is current. A journal is a log of writes that may not be in a table yet. A full one gets
+// an empty record as its end mark, and a second one when the next journal is on the disk.
+//
 // An outdated or shortened last journal cannot be noticed, because a power failure leaves the same.
 // Nor can damage to its last two records, or to the length of a record, which hides all later ones.
 // A search for those later records would be unsafe, because a payload can imitate a record.
@@ -89,7 +93,8 @@ func listStore(cfg *Config) ([]string, error) {
 		return names, err
 	}
 
-	// In a new database, only the first manifest is older than the marker.
+	// A new database creates its first manifest, then the marker, and then all other files. So any
+	// other file shows that there once was a marker.
 	followsMarker := func(name string) bool { return isStoreFile(name) && name != "MANIFEST-000001" }
 	if slices.ContainsFunc(names, followsMarker) {
 		return nil, incompleteError{cfg.Dir, "the file marker.manifest.* is missing"}
@@ -131,7 +136,8 @@ func checkDatabase(cfg *Config, names []string, db *pebbledb.DB) (journalFiles, 
 	}
 
 	// A database without tables is new, or its manifest has lost them. A new store creates its
-	// first journal before its first table, and writes to that journal only afterwards.
+	// first journal before its first table, and writes to that journal only afterwards. So it is new
+	// if journal 1 is empty, or if there is neither a journal nor the file of a table.
 	if db.Metrics().Total().TablesCount == 0 {
 		var isNew bool
 		if len(journals.numbers) > 0 {

@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+// A switchover is a planned failover: the primary is shut down, and a standby is promoted.
+
 // maxBlindTime limits the time between a node's last commit and the report that the server is down.
 // Within this limit, the node knows that it used the server until the shutdown, and may confirm
 // that a switchover lost nothing. After a longer time, the node may have been frozen or cut off,
@@ -33,12 +35,12 @@ type witness struct {
 	mu     sync.Mutex
 	latest commit // has the highest number
 	// recent holds the commits that may be this node's last one in the WAL, at most one for each
-	// concurrent call. A commit is dropped when another commit succeeds that was sent after the
-	// first was acknowledged.
+	// concurrent call. A commit is dropped once it is known not to be the last: a commit that was sent
+	// after its acknowledgement has succeeded.
 	recent  []commit
 	outage  time.Time // the first report of an outage after the latest commit, or zero
 	idLimit int64     // the highest ID limit that this node has written
-	node    string    // the ID of this node's announcement
+	node    string    // the ID under which other nodes expect this node's confirmation
 
 	slack time.Duration // extends maxBlindTime and maxSwitchoverTime in tests
 }
@@ -46,7 +48,7 @@ type witness struct {
 // A testimony is a snapshot of a witness. It is passed to the SQL function enter_term_v3, which
 // decides whether data was lost.
 type testimony struct {
-	node    string  // the ID of this node's announcement
+	node    string  // see witness.node
 	term    string  // of the latest commit
 	number  int64   // of the latest commit
 	highest int64   // an upper bound for the message IDs that this node has assigned

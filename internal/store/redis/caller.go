@@ -123,14 +123,14 @@ func (c *caller) send(ctx context.Context, calls []scriptCall) []rueidis.RedisRe
 	return results
 }
 
-// runUnchecked calls a script even if the last health check has failed. It does not wait for
-// replicas, and returns the error of the client library as it is.
+// runUnchecked is runUnguarded for a single call with one Redis key.
 func (c *caller) runUnchecked(ctx context.Context, sc script, name string, args ...string) rueidis.RedisResult {
 	return c.runUnguarded(ctx, []scriptCall{{sc, []string{name}, args}})[0]
 }
 
-// runUnguarded is like runUnchecked for several calls. The calls also reach servers that the guard
-// has not admitted, so their scripts must not use the data of clients.
+// runUnguarded calls scripts even if the last health check has failed. It does not wait for replicas,
+// and returns the errors of the client library as they are. The calls also reach servers that the
+// guard has not admitted, so their scripts must not use the data of clients.
 func (c *caller) runUnguarded(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
 	return c.runPipeline(ctx, nil, calls, false)
 }

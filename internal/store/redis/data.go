@@ -36,7 +36,8 @@ const maxLimitAdvance = 3 * time.Second
 const formatVersion = 1 // version of the data layout in Redis
 
 // A dataTracker knows which data Redis holds under the prefix, and which messages it may have lost.
-// It does no I/O: the monitor passes it the format entry after each health check.
+// It does no I/O: after each health check, the monitor passes it the format entry, which is the Redis
+// hash that describes the stored data.
 type dataTracker struct {
 	keyspace keyspace
 	now      clock
@@ -132,8 +133,7 @@ func (d *dataTracker) Created() int64 {
 	return 0
 }
 
-// applyFormat updates the store from the fields of the Redis hash that describes the stored data.
-// The reply contains, in order:
+// applyFormat updates d from the fields of the format entry. The reply contains, in order:
 //
 //   - the version of the data layout
 //   - the time when the data was created

@@ -42,13 +42,14 @@ type guard struct {
 	log        *slog.Logger
 	readFormat func(context.Context) error
 
-	termPoll, confirmPoll poll
+	termPoll, confirmPoll poll // the previous replies for readTerm and confirm
 
 	checking chan struct{}         // the lock for checks and for the fields below
 	identity string                // dataTracker.Identity of the data that the witness knows
 	waits    map[string]serverWait // the waits for unconfirmed servers, by their IDs
-	// formerMasters is the field "masters" of the format entry, as it was before this node started.
-	// It stands in for the term in data of versions before 0.6.0.
+	// formerMasters is the field "masters" of the format entry, the hash that describes the stored
+	// data, as it was before this node started. It stands in for the term in data of versions before
+	// 0.6.0.
 	formerMasters string
 	// rebooted lists the masters that restarted without losing data while this node was stopped;
 	// see laststop.go.
@@ -115,7 +116,8 @@ func (g *guard) enterStoredTerm(ctx context.Context) error {
 // checks the server first if necessary.
 func (g *guard) admit(ctx context.Context, name string) error {
 	if !g.redis.pool.isCluster() {
-		// Behind a proxy for several servers, the guard knows only the server with the checkpoint.
+		// Behind a proxy for several servers, the guard knows only the server with the checkpoint, so
+		// it asks that one. "0" is the tag of the only shard.
 		name = g.witness.checkpointName("0")
 	}
 	server, _, err := parseInspection(g.redis.runUnchecked(ctx, inspectScript, name, infoFields))
@@ -189,7 +191,8 @@ func (g *guard) checkOnce(ctx context.Context, wanted *masterState) error {
 }
 
 // findMissing returns the date of the latest acknowledged write that Redis lacks, or 0. A date is a
-// message ID; see witness. If Redis has been emptied, findMissing resets the witness and returns 0.
+// time in the form of a message ID; see witness. If Redis has been emptied, findMissing resets the
+// witness and returns 0.
 func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, err error) {
 	for i := range shards {
 		s := &shards[i]
@@ -209,9 +212,10 @@ func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, 
 		return missing, nil
 	}
 
-	// A server that has lost all its data has no outdated records. Its new format entry already
-	// records the time of the loss. Reading that entry updates g.data.Identity, which shows this case.
-	// A cluster has no such shortcut, because its other shards keep their records.
+	// A server that has lost all its data needs no loss in the term: it has no outdated records, and
+	// its new format entry already has the time of the loss. Reading that entry updates
+	// g.data.Identity, which shows this case. A cluster has no such shortcut, because its other shards
+	// keep their records.
 	if missing > 0 || !g.hasAccepted(shards[0].server) {
 		if err := g.readFormat(ctx); err != nil && !isReply(err) {
 			return 0, err
@@ -233,7 +237,7 @@ func (g *guard) settle(ctx context.Context, shards survey, missing int64) error 
 	if err != nil {
 		return err
 	}
-	// Redis may have lost the record of a loss too.
+	// If this node knows a later loss, Redis has lost the record of it too, and gets it back.
 	next := stored
 	if own := g.redis.term.Load(); own.loss.UpTo > stored.loss.UpTo {
 		next.loss, next.firstEpoch = own.loss, own.firstEpoch
@@ -264,7 +268,8 @@ func (g *guard) settle(ctx context.Context, shards survey, missing int64) error 
 		return errUnconfirmed
 	}
 
-	// Every server is settled, so none of this may count for a later change.
+	// No server waits any longer. What has helped to judge these servers must not count for the next
+	// restart or failover.
 	clear(g.waits)
 	g.formerMasters = ""
 	g.rebooted = nil

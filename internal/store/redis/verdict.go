@@ -12,7 +12,8 @@ import (
 // The data of a changed server cannot show that it is complete. So each node looks for its own
 // latest writes (see witness), and tells the other nodes if it has found them:
 //
-//	a node lacks a write                                            a loss
+//	Evidence                                                        Verdict
+//	a node misses one of its writes                                 a loss
 //	all nodes confirm the server, and one has used its predecessor  no loss
 //	the only node finds the checkpoints of its last stop            no loss
 //	some node stays silent, and Redis is set up to lose nothing     no loss
@@ -165,7 +166,8 @@ func (g *guard) isAddedShard(ctx context.Context, m *masterState, stored term) b
 	if slices.ContainsFunc(stored.servers, isGone) {
 		return false
 	}
-	t.refreshMasters(ctx) // A master may have restarted since the last health check.
+	// Ask again with fresh states, because a master may have restarted since the last health check.
+	t.refreshMasters(ctx)
 	return !slices.ContainsFunc(stored.servers, isGone)
 }
 
@@ -197,7 +199,8 @@ func (g *guard) countWait(m *masterState) time.Duration {
 	return wait.elapsed
 }
 
-// confirmations is the reply of confirm.lua, with one element for each node. It is nil if unknown.
+// confirmations is the reply of confirm.lua. For each node, it has the IDs of the servers on which that
+// node has found its writes, separated by spaces. It is nil if unknown.
 type confirmations []string
 
 // byAll reports whether every node has found its writes on m.
@@ -206,14 +209,15 @@ func (c confirmations) byAll(m *masterState) bool {
 	return len(c) > 0 && !slices.ContainsFunc(c, lacksServer)
 }
 
-// confirm tells the other nodes that the masters of the survey have all writes of this node.
+// confirm tells the other nodes that the masters of the survey have all writes of this node, and
+// returns what all nodes have confirmed. It also updates g.isAlone.
 func (g *guard) confirm(ctx context.Context, shards survey) confirmations {
 	masters := slices.DeleteFunc(slices.Clone(shards), func(s shard) bool { return s.server.isReplica })
 	if len(masters.servers()) == 0 {
 		return nil
 	}
 	// While no master changes, the checkpoints of this node cover the writes of nodes that have
-	// left.
+	// left. Only then may the script forget those nodes.
 	isSteady := masters.isComplete() && slices.Equal(masters.servers(), g.redis.term.Load().servers)
 	name := g.keyspace.witnessesName()
 	reply, err := g.confirmPoll.run(func(digest string) (rueidis.RedisMessage, error) {

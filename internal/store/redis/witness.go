@@ -37,7 +37,8 @@ const (
 //     covers the earlier writes of all nodes.
 //   - The node's latest appends cover the time since then, without any further write.
 //
-// Both are dated with dataTracker.highestID, so that they can be compared with a recorded loss.
+// The date of either is the result of dataTracker.highestID at the time of the write. It is a message
+// ID, so that it can be compared with a recorded loss. A checkpoint's number is also its date.
 //
 // If the identity of the server does not change or is hidden, only a running node notices a loss,
 // by its checkpoint and up to half a second late. Without INFO, that needs a Config.WaitReplicas of
@@ -54,7 +55,7 @@ type witness struct {
 	// appends is a ring. In a Redis Cluster, it has the latest append of each slot instead, so that
 	// the other shards do not displace the appends of a shard that has failed.
 	appends []seenAppend
-	count   int
+	count   int // of all appends so far
 }
 
 // A checkpoint holds what a node knows about its checkpoint in one shard.
@@ -161,8 +162,8 @@ func (c *checkpoint) isLostBy(s *shard, isNew bool) bool {
 	}
 
 	// An eviction by an unchanged server is no loss here, because the dataTracker handles evictions.
-	// But if INFO was sent outside a script, the server may have changed unnoticed: a proxy can
-	// answer with the same ID for a new server.
+	// But if INFO was sent outside a script (isDirect), the server may have changed unnoticed: a proxy
+	// can answer with the same ID for a new server.
 	isUnchanged := !isNew && !s.server.isDirect
 	mayBeEvicted := s.checkpoint == 0 && s.server.evicted > 0
 	isMereEviction := isUnchanged && mayBeEvicted
