@@ -33,6 +33,8 @@ func (s *session) grantLease(ctx context.Context) error {
 // connection seems open. If the server's machine has died, that wait is longer than the session
 // timeout.
 func (s *session) renewLease(ctx context.Context) error {
+	// A fifth of the timeout is less than the interval of the periodic rounds (see reconcile), so each
+	// of them renews the lease, but a burst of watch events does not.
 	isDue := time.Since(s.renewed) >= s.r.timeout.Get()/5
 	if s.lease == clientv3.NoLease || !isDue {
 		return nil

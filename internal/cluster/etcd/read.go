@@ -21,7 +21,8 @@ type entry struct {
 	lease   int64 // 0 if the etcd key has no lease, and so belongs to no process
 }
 
-// read returns the etcd keys of all nodes, in the order of their creation.
+// read returns the etcd keys of all nodes, in the order of their creation. It also updates
+// s.revision, from which the next watch starts.
 func (s *session) read(ctx context.Context) ([]entry, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()
@@ -46,7 +47,8 @@ func (s *session) read(ctx context.Context) ([]entry, error) {
 	return keys, nil
 }
 
-// nodes returns the serving nodes: for each name, the process that registered first.
+// nodes returns the serving nodes: for each name, the process that registered first. The keys must
+// be in the order of their creation.
 func (s *session) nodes(keys []entry) (nodes []cluster.Node) {
 	for _, e := range keys {
 		name, _, found := strings.Cut(strings.TrimPrefix(e.key, s.r.root), "/")

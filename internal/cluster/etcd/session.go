@@ -77,8 +77,9 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 	now, timeout := time.Now(), s.r.timeout.Get()
 	s.reporter.GracePeriod = timeout
 	s.reporter.MarkUp(now)
-	// This is also the interval of renewals. The jitter keeps the nodes from reading all at once.
-	readInterval := timeout/3 - rand.N(timeout/15)
+	// Each of these rounds also renews the lease. The jitter keeps the nodes from reading all at once.
+	maxJitter := timeout / 15
+	readInterval := timeout/3 - rand.N(maxJitter)
 	if graceLeft := s.reporter.Update(now, s.nodes(keys)); graceLeft > 0 {
 		return min(graceLeft, readInterval)
 	}
@@ -136,12 +137,12 @@ func (s *session) applyRegistration(ctx context.Context, keys []entry) (changed 
 	if done == nil {
 		return false, nil // Nothing is requested.
 	}
-	if data != nil {
+	if wantsKey := data != nil; wantsKey {
 		changed, err = s.ensureKey(ctx, keys, data)
 	} else {
 		changed, err = s.removeKey(ctx, keys)
 	}
-	if err == nil && !changed {
+	if err == nil && !changed { // The keys that were read are as requested.
 		s.r.registration.MarkApplied(done)
 	}
 	return changed, err

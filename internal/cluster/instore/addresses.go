@@ -76,6 +76,7 @@ func (m Machine) ownIP() (netip.Addr, error) {
 
 // checkAddresses returns an error if the advertised addresses show that self and a node that
 // registered before it cannot reach each other. The processes are in the order of registration.
+// Each has an admin address, because registry.Decode rejects a record without one.
 func checkAddresses(self process, serving []process) error {
 	for _, other := range serving {
 		hasLoopback := isLoopback(self.Admin) || isLoopback(other.Admin)

@@ -32,7 +32,8 @@ type secrets struct {
 	previous string
 }
 
-// newSecret returns a random secret that sorts after all secrets that were created earlier.
+// newSecret returns a random secret that sorts after all secrets that were created earlier, because
+// it begins with the time, padded to a fixed number of digits.
 func newSecret(now time.Time) string {
 	return fmt.Sprintf("%016d%s", max(now.UnixMilli(), 0), rand.Text())
 }

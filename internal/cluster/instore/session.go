@@ -25,9 +25,9 @@ type session struct {
 	r        *Registry
 	reporter registry.Reporter
 
-	hasStarted bool      // endFormerLeases has done its work
-	renewed    time.Time // when the lease was last renewed; zero if this process has no lease
-	isStandby  bool      // at the last read, another process served under this node's name
+	hasEndedFormerLeases bool      // endFormerLeases has succeeded; it is needed only once
+	renewed              time.Time // when the lease was last renewed; zero if this process has no lease
+	isStandby            bool      // at the last read, another process served under this node's name
 	// yieldUntil is set when this process is a standby and has lost its lease. Until that time, it
 	// begins no new lease unless the serving process has registered again, so that the two
 	// processes do not swap roles.
@@ -83,17 +83,18 @@ func (s *session) reconcile(ctx context.Context) time.Duration {
 	s.reporter.Update(time.Now(), nodesOf(serving))
 	// reporter.Update may have blocked while connecting to new nodes. That time is subtracted, so
 	// that it does not delay the next renewal.
-	return max(interval-time.Since(started), interval/10)
+	minPause := interval / 10
+	return max(interval-time.Since(started), minPause)
 }
 
 // synchronize writes the secret and the lease if the given lease list shows that this is necessary,
 // and returns the resulting lease list. If record is nil, it ends any lease that this process has.
 func (s *session) synchronize(ctx context.Context, list store.LeaseList, record []byte) (_ store.LeaseList, err error) {
-	if !s.hasStarted {
+	if !s.hasEndedFormerLeases {
 		if list.Leases, err = s.endFormerLeases(ctx, list.Leases); err != nil {
 			return list, err
 		}
-		s.hasStarted = true
+		s.hasEndedFormerLeases = true
 	}
 	s.detectLoss(list)
 	offer := s.r.secrets.offerFor(list.Secret, time.Now())
@@ -157,12 +158,13 @@ func (s *session) detectLoss(list store.LeaseList) {
 	s.renewed = time.Time{}
 	s.reporter.MarkDataLost(now)
 	if s.isStandby {
+		// The wait is shorter than the session timeout for which the known nodes are still reported.
 		s.yieldUntil = now.Add(s.r.cfg.Timeout * 2 / 3)
 	}
 }
 
-// correctLease begins, renews or ends the lease of this process. It also ends a lease that a
-// delayed renewal has brought back after Leave.
+// correctLease begins or renews the lease of this process. If record is nil, it ends the lease
+// instead, even one that a delayed renewal has brought back after Leave.
 func (s *session) correctLease(ctx context.Context, list store.LeaseList, record []byte) error {
 	if record == nil {
 		if !s.hasLease(list) {
@@ -173,6 +175,7 @@ func (s *session) correctLease(ctx context.Context, list store.LeaseList, record
 	}
 
 	cfg, now := &s.r.cfg, time.Now()
+	// Rounds that callers have woken may follow each other closely, and need not all renew the lease.
 	if isFresh := now.Sub(s.renewed) < cfg.Timeout/8; isFresh {
 		return nil
 	}
@@ -199,7 +202,8 @@ func (s *session) isNameServed(list store.LeaseList) bool {
 	return indexOf(s.r.servingProcesses(list.Leases), s.r.cfg.Node.Name) >= 0
 }
 
-// isAsRequested reports whether this process has a lease exactly if it has a record to register.
+// isAsRequested reports whether the list shows what Join or Leave has requested: a lease of this
+// process if there is a record to register, and no lease if record is nil.
 func (s *session) isAsRequested(list store.LeaseList, record []byte) bool {
 	wantsLease := record != nil
 	return s.hasLease(list) == wantsLease

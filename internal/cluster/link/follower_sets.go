@@ -68,7 +68,9 @@ func (g *followerSet) totalSubscribers() (sum int) {
 // setsPerSlab is the number of follower sets in one allocation. The sets never move in memory.
 const setsPerSlab = 1024
 
-// followerSets allocates follower sets and numbers them, starting at 1.
+// followerSets allocates follower sets and numbers them, starting at 1. The number of a set is
+// called its ref. The channel passes it to sink.Post with each message, so that Post finds the set
+// without looking up the key.
 type followerSets struct {
 	slabs [][]followerSet
 	free  []uint32 // the numbers of released sets
@@ -119,7 +121,7 @@ type setWork struct {
 	// messages emitted while the FOLLOW request of pendingLink is processed
 	buffered []*message.Message
 	bytes    int // total payload bytes of the buffered messages
-	// The field lost is true if the buffer overflowed (see maxBuffered), or if this node stopped
+	// lost is true if the buffer overflowed (see maxBuffered), or if this node stopped
 	// owning the key. The peer must then repeat its request.
 	lost bool
 }

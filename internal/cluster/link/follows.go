@@ -15,9 +15,11 @@ const maxWorkers = 512
 
 // op is an operation on a follower set, which holds the links that follow one key or pattern.
 type op struct {
-	link  *acceptedConn
-	kind  opKind
-	value int64 // the message ID for opFollow; the subscriber count for opCount and opRelease
+	link *acceptedConn
+	kind opKind
+	// value is the last message ID that the peer has emitted for opFollow, and the number of the
+	// peer's subscribers for opCount and opRelease.
+	value int64
 
 	channel *channel.Channel // the channel to unsubscribe from; only for opRelease
 }
@@ -52,7 +54,7 @@ func (s *sink) dispatch(f followTarget, o op) {
 		needsSet := o.kind == opFollow && !o.link.closed && f.name != ""
 		if !needsSet {
 			s.mu.Unlock()
-			s.refuseEmptyKey(f, o)
+			s.discard(f, o)
 			return
 		}
 		ref, g = s.newSet(f)
@@ -80,10 +82,10 @@ func (s *sink) dispatch(f followTarget, o op) {
 	}
 }
 
-// refuseEmptyKey answers a FOLLOW or PFOLLOW request with the error for an empty key, and ignores
-// all other operations. sink.dispatch calls it for every operation that it discards. A FOLLOW or
-// PFOLLOW request is discarded only if the key or pattern is empty, or the link has already closed.
-func (s *sink) refuseEmptyKey(f followTarget, o op) {
+// discard ends an operation that gets no follower set. Only a request to follow needs a reply. It
+// is discarded either because the key or pattern is empty, or because the link has closed, and then
+// nobody reads the reply.
+func (s *sink) discard(f followTarget, o op) {
 	if o.kind == opFollow {
 		o.link.replyToFollow(f, 0, fmt.Errorf("there is no empty key"))
 	}
@@ -198,7 +200,8 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 		return
 	}
 
-	// The channel must post under the number of this set, or sink.Post would not find the set.
+	// postedRef is the number that the channel will pass to sink.Post. If it were not the number of
+	// this set, Post would not find the set.
 	ch, postedRef, lastEmitted, err := s.subscribe(ctx, f, o.value, ref)
 	if err == nil && postedRef != ref {
 		s.unsubscribe(ch)
@@ -218,6 +221,7 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 	}
 }
 
+// abortFollow discards the messages that were buffered for a request to follow that has failed.
 func (s *sink) abortFollow(g *followerSet) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -280,7 +284,7 @@ func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Chann
 		// For a key, the peer reads the messages up to lastEmitted from the store.
 		if g.pattern || m.ID > lastEmitted {
 			s.frame = appendMessage(s.frame[:0], g, m)
-			s.writeTo(a, m)
+			s.queueMessage(a, m)
 		}
 	}
 	return true
@@ -315,7 +319,8 @@ func (s *sink) setCount(g *followerSet, o op) {
 	s.mu.Lock()
 	i := g.find(o.link.index)
 	if i >= 0 {
-		g.members[i].count = uint32(min(max(o.value, 0), 1<<31)) // The peer may send any number.
+		const maxCount = 1 << 31 // fits member.count, whatever number the peer sends
+		g.members[i].count = uint32(min(max(o.value, 0), maxCount))
 	}
 	ch := g.channel
 	s.mu.Unlock()

@@ -24,7 +24,7 @@ func (a *acceptedConn) handlePush(args [][]byte) error {
 	if isOneOfSeveral {
 		a.call = append(a.call, p)
 		a.callBytes += p.Size() + pushOverheadBytes
-		if a.callBytes > 2*a.links.cfg.MaxQueueBytes {
+		if a.callBytes > 2*a.links.cfg.MaxQueueBytes { // An endless call would exhaust the memory.
 			return malformedError("a call of %d bytes", a.callBytes)
 		}
 		if more {
@@ -63,7 +63,7 @@ func (a *acceptedConn) startCall(c *forwardedCall) {
 	a.links.Stats.ForwardedIn.Add(int64(len(c.pushes)))
 	results, posted := keys.Start(a.sink.id, c.pushes, c.sendResults)
 	a.posted |= posted
-	if results != nil {
+	if results != nil { // The pushes have ended already, so Start does not call sendResults.
 		c.sendResults(results)
 	}
 }

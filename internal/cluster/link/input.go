@@ -42,7 +42,7 @@ type input struct {
 	args       [][]byte
 	deadline   time.Time // current read deadline of conn
 	sentHello  []byte    // the Hello that this node sent in the handshake
-	// true if the connection is no link, and only checks which process listens at an address
+	// isProbe is the value of Hello.Probe that this node sends when it dials.
 	isProbe  bool
 	auth     authState // the parties and the secret that the handshake established
 	timeouts int       // consecutive reads that timed out, each after beat/checksPerBeat

@@ -21,7 +21,7 @@ type KeptOutNode struct {
 	last time.Time // the time of the last refusal
 }
 
-// keptOutNodes remembers the nodes that were refused during the last unlistedBeats. A node with
+// keptOutNodes remembers each refused node for rememberedBeats heartbeat intervals. A node with
 // another secret has not proved its name, so the names are shortened and escaped.
 type keptOutNodes struct {
 	mu    sync.Mutex
@@ -56,7 +56,7 @@ func (k *keptOutNodes) forget(name string) {
 
 // expire removes the nodes that have stopped dialling. The caller must hold k.mu.
 func (k *keptOutNodes) expire(now time.Time, beat time.Duration) {
-	maps.DeleteFunc(k.nodes, func(_ string, n KeptOutNode) bool { return now.Sub(n.last) > unlistedBeats*beat })
+	maps.DeleteFunc(k.nodes, func(_ string, n KeptOutNode) bool { return now.Sub(n.last) > rememberedBeats*beat })
 }
 
 // KeptOut returns, by name, the nodes that this node has kept refusing for at least one heartbeat

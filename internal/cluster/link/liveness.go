@@ -15,10 +15,14 @@ var ErrBroken = fmt.Errorf("%w: the link broke", message.ErrUnknown)
 
 // liveness is what a Link knows about the peer's process. It is guarded by Link.mu.
 type liveness struct {
-	owner     string    // the instance of the last process that has announced that it has joined
-	resetAddr string    // the address of the last connection, unless that connection fell silent
-	isRefused bool      // the last attempt to connect to resetAddr was refused
-	downSince time.Time // when the last connection ended, or the Link was created
+	// joinedInstance is the instance of the last process that has announced that it has joined. It
+	// is "" if there was none, or if that process has left and its connection has ended.
+	joinedInstance string
+	// closedAddr is the address of the last connection that ended. It is "" if that connection fell
+	// silent instead of being closed or reset.
+	closedAddr string
+	isRefused  bool      // the last attempt to connect to closedAddr was refused
+	downSince  time.Time // when the last connection ended, or the Link was created
 }
 
 // AcceptsPushes reports whether the peer is expected to answer a push that is sent now. That is not
@@ -35,12 +39,12 @@ func (l *Link) AcceptsPushes() bool {
 func (l *Link) Ended() (instance string, hasEnded bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	owner := l.liveness.owner
-	if owner == "" {
+	joined := l.liveness.joinedInstance
+	if joined == "" {
 		return "", false
 	}
-	isReplaced := l.hello.Instance != owner
-	return owner, l.liveness.isRefused || isReplaced
+	isReplaced := l.hello.Instance != joined
+	return joined, l.liveness.isRefused || isReplaced
 }
 
 // DownFor returns how long the link has been down, or 0 if it is up.
@@ -53,8 +57,8 @@ func (l *Link) DownFor() time.Duration {
 	return time.Since(l.liveness.downSince)
 }
 
-// CloseIfSilent closes the link if the peer has missed a heartbeat. It then waits until the pushes
-// on the link have failed, or until ctx ends.
+// CloseIfSilent is for a peer that the registry no longer lists. It closes the link if the peer has
+// missed a heartbeat, and then waits until the pushes on the link have failed, or until ctx ends.
 func (l *Link) CloseIfSilent(ctx context.Context) {
 	d := l.current.Load()
 	if d == nil || !d.isSilent.Load() {
@@ -73,13 +77,13 @@ func (l *Link) recordBreak(addr string, err error) {
 	defer l.mu.Unlock()
 	l.err = err
 	l.liveness.downSince = time.Now()
-	l.liveness.resetAddr = addr
+	l.liveness.closedAddr = addr
 	if errors.Is(err, errSilent) {
 		// Only a closed or reset connection is a sign that the process has ended; see Ended.
-		l.liveness.resetAddr = ""
+		l.liveness.closedAddr = ""
 	}
 	if errors.Is(err, ErrLeft) && !l.hello.Joined {
-		l.liveness.owner = "" // The end of a process that has left is no crash.
+		l.liveness.joinedInstance = "" // The end of a process that has left is no crash.
 	}
 }
 
@@ -87,7 +91,7 @@ func (l *Link) recordBreak(addr string, err error) {
 func (l *Link) recordDial(addr string, isRefused bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if addr == l.liveness.resetAddr {
+	if addr == l.liveness.closedAddr {
 		l.liveness.isRefused = isRefused
 	}
 }

@@ -109,7 +109,7 @@ func (l *Link) setAddrs(addrs []string) {
 	l.addrs, l.removed = addrs, false
 	if changed {
 		// What happened at the old addresses says nothing about the new ones.
-		l.liveness = liveness{owner: l.liveness.owner, downSince: time.Now()}
+		l.liveness = liveness{joinedInstance: l.liveness.joinedInstance, downSince: time.Now()}
 	}
 	l.mu.Unlock()
 	if !changed {
@@ -118,7 +118,7 @@ func (l *Link) setAddrs(addrs []string) {
 
 	if d := l.current.Load(); d != nil {
 		if slices.Contains(addrs, d.addr) {
-			d.cancelClose()
+			d.cancelClose() // in case remove has been called
 		} else {
 			d.close(errAddrsChanged)
 		}
@@ -156,12 +156,13 @@ func (l *Link) setHello(h Hello) (hasJoined bool) {
 	l.hello = &h
 	l.liveness.isRefused = false
 	if h.Joined {
-		l.liveness.owner = h.Instance
+		l.liveness.joinedInstance = h.Instance
 	}
-	return h.Joined || h.Instance == l.liveness.owner
+	return h.Joined || h.Instance == l.liveness.joinedInstance
 }
 
-func (l *Link) setErr(err error) (before error) {
+// swapErr records why the link is down, or nil if it is up, and returns the previous reason.
+func (l *Link) swapErr(err error) (before error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	before, l.err = l.err, err
@@ -209,7 +210,7 @@ func (l *Link) recordDialError(ctx context.Context, err error) {
 		level = slog.LevelInfo
 	}
 	l.links.Stats.DialFailed.Add(1)
-	if before := l.setErr(err); before == nil || before.Error() != err.Error() {
+	if before := l.swapErr(err); before == nil || before.Error() != err.Error() {
 		l.links.cfg.Log.Log(ctx, level, "node not linked", "node", l.name, "err", err)
 	}
 }
@@ -275,6 +276,7 @@ func (l *Link) connect(ctx context.Context, addrs []string, counter *missCounter
 	}
 }
 
+// dialAll dials addrs in turn, and returns the first success or the last error.
 func (l *Link) dialAll(ctx context.Context, addrs []string) dialResult {
 	err := errors.New("no address is known")
 	for _, addr := range addrs {
@@ -305,6 +307,8 @@ func (l *Link) dial(ctx context.Context, addr string) (r dialResult) {
 	return r
 }
 
+// dialWith connects to addr and performs the handshake with the given secret. If a lasting link
+// results, that secret is tried first the next time.
 func (l *Link) dialWith(ctx context.Context, addr string, secret []byte) dialResult {
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -327,6 +331,7 @@ func (l *Link) dialWith(ctx context.Context, addr string, secret []byte) dialRes
 // certificate or required one that was not sent. With TLS 1.3, that error arrives only after the
 // TLS handshake.
 func markCertificateError(err error) error {
+	// Package tls reports an alert from the peer as a "remote error".
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
 		return fmt.Errorf("%w: it does not accept this node's certificate (cluster.tls_cert): %w", errUntrusted, err)
 	}
@@ -378,7 +383,7 @@ func (l *Link) serve(ctx context.Context, d *dialledConn, h wireHello) (misses i
 	}
 
 	ls.Stats.Dialled.Add(1)
-	l.setErr(nil)
+	l.swapErr(nil)
 	d.requestProof() // the secrets may have changed since the handshake
 	if text, changed := ls.helloIfChanged(&d.in); changed {
 		l.send("HELLO", text)

@@ -196,7 +196,8 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 	return dst
 }
 
-// idleTicks is the number of ticks after which an idle writer sends a heartbeat.
+// idleTicks is the number of ticks after which an idle writer sends a heartbeat. A heartbeat
+// interval has checksPerBeat ticks, so this is half an interval.
 const idleTicks = 2
 
 // sleep waits until the writer is woken or tick fires. The caller must hold mu, which is released

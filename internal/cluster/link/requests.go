@@ -113,7 +113,8 @@ func (l *Link) sendCount(name, key string, n int) {
 
 // sendCount queues a COUNT or PCOUNT command, or overwrites the number in one that is still queued.
 func (d *dialledConn) sendCount(name, key string, n int) {
-	digits := fmt.Sprintf("%0*d", countDigits, min(max(n, 0), 9_999_999_999))
+	const maxCount = 9_999_999_999 // the largest number with countDigits digits
+	digits := fmt.Sprintf("%0*d", countDigits, min(max(n, 0), maxCount))
 	if !d.lockQueue() {
 		return
 	}

@@ -106,9 +106,9 @@ func TestWhenProcessSeemsToHaveEnded(t *testing.T) {
 		want      bool
 	}{
 		{"it has never joined", liveness{isRefused: true}, "a", false},
-		{"it answers", liveness{owner: "a"}, "a", false},
-		{"it refuses connections", liveness{owner: "a", isRefused: true}, "a", true},
-		{"another process answers", liveness{owner: "a"}, "b", true},
+		{"it answers", liveness{joinedInstance: "a"}, "a", false},
+		{"it refuses connections", liveness{joinedInstance: "a", isRefused: true}, "a", true},
+		{"another process answers", liveness{joinedInstance: "a"}, "b", true},
 	} {
 		l := &Link{liveness: row.liveness, hello: &Hello{Instance: row.answering}}
 		if _, got := l.Ended(); got != row.want {

@@ -17,8 +17,8 @@ import (
 //   - Refusals by nodes that own no keys are ignored, because those nodes are outside the cluster
 //     themselves.
 func (ls *Links) CheckTrust() error {
-	var differs error
-	refusing := 0
+	var lastErr error
+	distrusting := 0 // peers whose secret differs, or with which a certificate is not trusted
 	for _, l := range ls.All() {
 		if l.Up() {
 			return nil
@@ -28,14 +28,14 @@ func (ls *Links) CheckTrust() error {
 			continue
 		}
 		if errors.Is(err, errSecret) || errors.Is(err, errUntrusted) {
-			differs = fmt.Errorf("not linked with node %s: %w", l.name, err)
-			refusing++
+			lastErr = fmt.Errorf("not linked with node %s: %w", l.name, err)
+			distrusting++
 		}
 	}
-	if refusing == 1 && ls.everLinked.Load() {
+	if distrusting == 1 && ls.everLinked.Load() {
 		return nil
 	}
-	return differs
+	return lastErr
 }
 
 // Expired reports whether the link is down because a certificate has expired or is not yet valid.

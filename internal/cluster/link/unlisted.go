@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// unlistedBeats is the number of heartbeat intervals for which this node remembers a node that it
-// refused for not being in the static list of cluster nodes. A refused node that is still running
-// dials again at least every 1.5 seconds, and each attempt restarts this period.
-const unlistedBeats = 3
+// rememberedBeats is the number of heartbeat intervals for which unlistedNodes and keptOutNodes
+// remember a refused node. A refused node that is still running dials again at least every 1.5
+// seconds, and each attempt restarts this period.
+const rememberedBeats = 3
 
 // unlistedNodes remembers the nodes that know the cluster's secret but were refused because they
 // are not in this node's static list (Config.IsListed).
@@ -32,7 +32,7 @@ func (ls *Links) checkListed(peer Hello) error {
 	u := &ls.unlisted
 	u.mu.Lock()
 	if _, known := u.nodes[peer.Name]; known || len(u.nodes) < maxRefused {
-		u.nodes[peer.Name] = unlistedNode{peer.Joined, time.Now().Add(unlistedBeats * ls.cfg.Beat)}
+		u.nodes[peer.Name] = unlistedNode{peer.Joined, time.Now().Add(rememberedBeats * ls.cfg.Beat)}
 	}
 	u.mu.Unlock()
 	return ls.refusalWithStatus(ErrDiffers, "DIFFERS", "%s", NotListedError(peer.Name, ls.cfg.Self().Name))

@@ -8,8 +8,9 @@
 // the entry of this process, and reports the serving nodes if they have changed. Watches, sessions,
 // leases and callers only wake that goroutine, and it also reads everything periodically. Late,
 // repeated or lost watches, lost replies and lost sessions therefore need no special handling. A
-// process recognizes its own entry by an ID. If several processes have the same name, the first one
-// serves.
+// process recognizes its own entry by an ID. If several processes have the same name, the one that
+// registered first serves clients under that name. The serving nodes are these processes, one for
+// each name.
 //
 // A registry that was unreachable for more than a fifth of the session timeout may have ended all
 // sessions. The known nodes are then kept for one more session timeout, which gives them time to

@@ -36,9 +36,9 @@ func (v *Reporter) MarkDown(now time.Time) {
 	}
 }
 
-// MarkUp records that the registry is reachable again. If the outage was long enough for a session
-// to expire, Update keeps reporting all known nodes for v.GracePeriod, even if they are missing
-// from the registry.
+// MarkUp records that the registry is reachable again. An outage of more than a fifth of the session
+// timeout (v.GracePeriod) may have ended sessions. Update then keeps reporting all known nodes for
+// v.GracePeriod, even if they are missing from the registry.
 func (v *Reporter) MarkUp(now time.Time) {
 	wasLongOutage := !v.downSince.IsZero() && now.Sub(v.downSince) > v.GracePeriod/5
 	if wasLongOutage && v.hasReported {

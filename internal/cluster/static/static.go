@@ -67,9 +67,9 @@ func New(self cluster.Node, list []cluster.Node) (*Registry, error) {
 // Run passes the nodes that are alive to the callback, at the start and after each change. It
 // returns when ctx ends.
 func (r *Registry) Run(ctx context.Context, report func([]cluster.Node)) {
-	view := &registry.Reporter{OnChange: report}
+	reporter := &registry.Reporter{OnChange: report}
 	for {
-		view.Update(time.Now(), r.nodes())
+		reporter.Update(time.Now(), r.nodes())
 		select {
 		case <-ctx.Done():
 			return
@@ -137,14 +137,14 @@ func (r *Registry) MarkAlive(n cluster.Node) {
 		r.update(func() { r.nameHolder = n })
 		return
 	}
-	r.set(n.Name, &n)
+	r.update(func() { r.alive[n.Name] = n })
 }
 
 // MarkDead records that the named node has missed three heartbeats or is leaving. It ignores this
 // node's own name, because only SetNameConflict ends a conflict.
 func (r *Registry) MarkDead(name string) {
 	if name != r.self.Name {
-		r.set(name, nil)
+		r.update(func() { delete(r.alive, name) })
 	}
 }
 
@@ -158,17 +158,6 @@ func (r *Registry) ListedNodes() (all []cluster.Node) {
 		}
 	}
 	return all
-}
-
-// set records that the named node is alive, or that it is not if n is nil.
-func (r *Registry) set(name string, n *cluster.Node) {
-	r.update(func() {
-		if n != nil {
-			r.alive[name] = *n
-		} else {
-			delete(r.alive, name)
-		}
-	})
 }
 
 // update calls the given function with r.mu held, and then wakes Run.

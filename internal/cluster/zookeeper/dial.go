@@ -51,7 +51,8 @@ func (d *dialer) Next() (server string, pause bool) {
 	return server, pause
 }
 
-// Connected is called when a session is established.
+// Connected is called when a session is established. After a reconnect, the client sets its watches
+// again, and the server's replies must wait for that; see orderedConn.
 func (d *dialer) Connected() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -62,6 +63,7 @@ func (d *dialer) Connected() {
 	d.hadSession = true
 }
 
+// resetFailures keeps the client from pausing before its next attempt.
 func (d *dialer) resetFailures() {
 	d.mu.Lock()
 	d.failures = 0
@@ -70,13 +72,13 @@ func (d *dialer) resetFailures() {
 
 // dial connects to a server. It gives up after a third of the session timeout; see sessionConn.
 func (d *dialer) dial(network, addr string, timeout time.Duration) (net.Conn, error) {
-	dialer := &net.Dialer{Timeout: min(timeout, max(d.timeout.Get()/3, minSessionSetupTimeout))}
+	netDialer := &net.Dialer{Timeout: min(timeout, max(d.timeout.Get()/3, minSessionSetupTimeout))}
 	var conn net.Conn
 	var err error
 	if d.tls != nil {
-		conn, err = tls.DialWithDialer(dialer, network, addr, d.tls)
+		conn, err = tls.DialWithDialer(netDialer, network, addr, d.tls)
 	} else {
-		conn, err = dialer.Dial(network, addr)
+		conn, err = netDialer.Dial(network, addr)
 	}
 	if err != nil {
 		d.health.MarkDown(err)
@@ -150,6 +152,8 @@ func (c *sessionConn) Read(b []byte) (int, error) {
 // minSessionSetupTimeout is the minimum time that a server gets to establish a session.
 const minSessionSetupTimeout = 250 * time.Millisecond
 
+// wrapConn returns conn as a sessionConn. All servers together get a third of the session timeout
+// to establish a session.
 func (d *dialer) wrapConn(conn net.Conn) net.Conn {
 	third := d.timeout.Get() / 3
 	return &sessionConn{Conn: conn, timeout: d.timeout, sessionSetupTimeout: max(third/time.Duration(len(d.servers)), minSessionSetupTimeout)}

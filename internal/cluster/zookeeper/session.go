@@ -101,7 +101,7 @@ func (s *session) handleEvent(e zk.Event) {
 	switch {
 	case e.Type != zk.EventSession: // A watch has fired, which needs only the wake-up.
 	case e.State == zk.StateExpired:
-		s.dialer.resetFailures()
+		s.dialer.resetFailures() // The server has answered, so the attempt was no failure.
 		s.r.cfg.Log.Info("lost the ZooKeeper session; starting a new session")
 	case e.State == zk.StateHasSession:
 		s.r.health.MarkUp()
@@ -192,7 +192,8 @@ func (s *session) reconcile(reporter *registry.Reporter) time.Duration {
 // nodes have been reported to the cluster, and is removed first.
 func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Duration, err error) {
 	const allowed, withheld = true, false
-	if !s.serves || !s.r.node.isWanted() {
+	mayServeMessages := s.serves && s.r.node.isWanted() // s.serves is still that of the last round.
+	if !mayServeMessages {
 		if err := s.applyRegistration(s.r.message, withheld); err != nil {
 			return 0, err
 		}

@@ -12,7 +12,12 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// dir caches the children of a znode.
+// dir caches the children of a znode. Two fields determine what session.list does with it:
+//
+//	watched | stale | list
+//	true    | false | uses the cache
+//	true    | true  | reads the children, and sets another watch only if they have changed
+//	false   | any   | reads the children, and sets a watch
 type dir struct {
 	path    string
 	watched bool // a watch is set and has not fired
@@ -125,7 +130,8 @@ func (s *session) ownChildren(d *dir) (own []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if exists && c.owner != 0 && c.id == s.r.id {
+		isEphemeral := c.owner != 0
+		if exists && isEphemeral && c.id == s.r.id {
 			own = append(own, name)
 		}
 	}
@@ -155,7 +161,8 @@ func (s *session) nodes() (nodes []cluster.Node, err error) {
 	if err := s.list(root); err != nil {
 		return nil, err
 	}
-	if !root.watched { // the znode must exist before its children can be watched
+	// list leaves only a missing znode unwatched, and its children cannot be watched until it exists.
+	if isMissing := !root.watched; isMissing {
 		if err := s.createPersistent(root.path); err != nil {
 			return nil, err
 		}

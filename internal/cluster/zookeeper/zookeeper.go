@@ -7,6 +7,9 @@
 //	[PREFIX]/gopush-cluster-message/0000000003
 //	    a process that serves MessageRPC: {"rpc":[…],"weight":n,"id":"…"}
 //
+// In gopush-cluster, comet processes hold the subscribers, web processes take the pushes, and
+// message processes store the messages, as a service that is called MessageRPC.
+//
 // The znode of a process is ephemeral and sequential, and its parents are persistent. If a node has
 // several processes, the one with the lowest number serves, as in gopush-cluster. A gopush process
 // recognizes its own znode by the id. Comet processes write no id, and web processes ignore it.
@@ -50,8 +53,8 @@ type Registry struct {
 	timeout  *registry.Timeout
 	requests *registry.Requests
 
-	node    *registration
-	message *registration
+	node    *registration // this process as a node; see Join
+	message *registration // this process as a server of MessageRPC; see RegisterMessage
 
 	processes atomic.Pointer[[]string] // result of MessageProcesses; nil until first read
 }
@@ -75,6 +78,7 @@ func New(c Config) (*Registry, error) {
 // registrations.
 func (r *Registry) Run(ctx context.Context, report func([]cluster.Node)) {
 	reporter := &registry.Reporter{OnChange: report}
+	// If the servers refuse a session permanently, session.run returns, and a new client takes over.
 	for ctx.Err() == nil {
 		s := r.connect()
 		stop := context.AfterFunc(ctx, s.abortRequests)
