@@ -96,9 +96,7 @@ func (r *Registry) Run(ctx context.Context, report func([]cluster.Node)) {
 	s := &session{r: r, reporter: &registry.Reporter{OnChange: report}}
 	s.run(ctx)
 	s.close()
-	if err := r.client.Close(); err != nil && ctx.Err() == nil {
-		r.cfg.Log.Debug("closing the client of etcd", "error", err)
-	}
+	_ = r.client.Close() // The client is not used again, so an error has no consequence.
 }
 
 // Join registers this node. If ctx ends first, the registration is cancelled.
