@@ -15,6 +15,20 @@
 //
 // The package does not know how nodes find each other, or what a client connection is.
 //
+// # Terms
+//
+//   - A link is a connection to another node. A node describes itself on it with a link.Hello.
+//   - A beat is the heartbeat interval of the links, 1 s by default.
+//   - An inquiry is a question over a link. Its topic selects the handler, and its query is the
+//     argument. If it asks for yes or no, an empty answer means no.
+//   - A node is registered while the registry lists it. It has joined once the other nodes have
+//     admitted it, and only then may it own keys (admission.go).
+//   - An instance identifies one process. Several processes may have the name of one node: the first
+//     one serves under that name, and the others stand by.
+//   - A comet process is a server of gopush-cluster that holds clients' connections (comet.go).
+//   - A sink is a receiver of messages from the hub: an event loop, or all links together. It must be
+//     flushed after something was posted to it, so many functions return the sinks to flush.
+//
 // # Parts
 //
 // Each part owns its state, and uses only the parts below it in this list:

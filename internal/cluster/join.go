@@ -173,7 +173,8 @@ func rejectAfter(patience, waited int, reason error) ruling {
 }
 
 // checkAdmission asks the other nodes whether they admit this node. The argument "waited" is how
-// long the caller has been asking.
+// long the caller has been asking. If onlyJoined is set, only nodes that own keys count. The call
+// also begins, prolongs or ends this node's exclusion; see voters.updateLastRefusal.
 func (a *admission) checkAdmission(ctx context.Context, waited time.Duration, onlyJoined bool) ruling {
 	if reason := a.checkCutOff(ctx); reason != nil {
 		return ruling{reject, reason}
@@ -188,7 +189,8 @@ func (a *admission) checkAdmission(ctx context.Context, waited time.Duration, on
 	a.voters.updateLastRefusal()
 	beats := int(waited / a.beat)
 
-	if reason := decideAdmission(a.name, false, others); reason != nil {
+	const joined = false
+	if reason := decideAdmission(a.name, joined, others); reason != nil {
 		return rejectAfter(beatsBeforeRejection(reason, others), beats, reason)
 	}
 	if r := a.topology.list.checkSameRing(others, beats); r.outcome != pass {

@@ -50,7 +50,7 @@ func (a *admission) Leave(ctx context.Context) error {
 
 // awaitOthersNotice waits until no node says that it may forward pushes to this one, or ctx ends.
 func (a *admission) awaitOthersNotice(ctx context.Context) {
-	for a.peers.anyAnswers(ctx, topicForwarding) {
+	for a.peers.anySaysYes(ctx, topicForwarding) {
 		if sleep.For(ctx, forwardingPollInterval) != nil {
 			return
 		}

@@ -72,7 +72,7 @@ func (t *topology) ownedShare() float64 {
 
 func (t *topology) countRingNodes() int {
 	v := t.view.Load()
-	return len(v.withKeys(v.nodes))
+	return len(v.withoutCrashed(v.nodes))
 }
 
 func (t *topology) countLinksUp() (up float64) {

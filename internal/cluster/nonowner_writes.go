@@ -16,7 +16,7 @@ const nonOwnerWriteRetention = 5 * time.Second
 
 // maxNonOwnerWrites limits the number of keys in nonOwnerWrites, which grows while the owners of
 // the keys are unreachable. The owners of further keys are not notified that this node has stored
-// messages. The safety net of such an owner finds the messages; see channel.Hub.RunSafetyNet.
+// messages. The safety net of those owners finds the messages; see channel.Hub.RunSafetyNet.
 const maxNonOwnerWrites = 1 << 16
 
 // nonOwnerWrites holds the keys for which this node stored messages although another node owns
@@ -49,7 +49,8 @@ func (w *nonOwnerWrites) report(keys []string) {
 			w.stats.NonOwnerWritesUnreported.Add(1)
 		}
 	}
-	w.notifyOwners("")
+	const repeatForNobody = ""
+	w.notifyOwners(repeatForNobody)
 }
 
 // resend is called when the link to the named node has come up. It sends the pending notifications,
@@ -91,7 +92,7 @@ func (w *nonOwnerWrites) notifyOwners(repeatFor string) {
 }
 
 // expire forgets keys whose owner was notified more than nonOwnerWriteRetention ago
-// over a link that is still up.
+// over a link that is still up. If the link is down, the notification becomes pending again.
 func (w *nonOwnerWrites) expire(now time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -13,15 +13,15 @@ import (
 
 // Kick closes the connections on all nodes that subscribe to key, and returns their number. A tag
 // identifies a token: if tags are given, Kick closes only the connections that were opened with
-// those tokens. The error names the nodes that could not be asked. It is a message.MissingNodes if
-// none of them is in the ring.
+// those tokens. The error names the nodes that could not be asked. If only nodes outside the ring
+// have failed, such as nodes that drain, it is a message.MissingNodes.
 func (k *Keys) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
 	total, localErr := k.Hub.Kick(ctx, key, tags...)
 	ringErr := errors.Join(localErr, k.topology.view.Load().checkLinksUp())
 	var mu sync.Mutex // guards total and ringErr, which has the errors of this node and of the ring
-	ring := k.topology.view.Load().links
+	ringLinks := k.topology.view.Load().links
 	missing := k.peers.sendToAll(ctx, func(ctx context.Context, l *link.Link) error {
-		isInRing := ring[l.Name()] == l
+		isInRing := ringLinks[l.Name()] == l
 		if !isInRing {
 			l.NotifyRevoked(key, tags) // Peers.Revoked notifies only the nodes of the ring.
 		}

@@ -10,21 +10,26 @@ import (
 	"gopush/internal/message"
 )
 
-// An unstored message reaches only the nodes that already follow its key at the new owner. Waiting
-// pushes would be started at the very moment when the keys move, and so most of their unstored
-// messages would be lost. They therefore wait a little longer, until all nodes have settled.
+// After the ring has changed, a node has settled when it uses the new ring, and follows each of its
+// relayed keys at the key's new owner.
+//
+// An unstored message reaches only the nodes that already follow its key at the new owner. The
+// pushes that wait for an owner (waiting.go) would be started at the very moment when the keys move,
+// and so most of their unstored messages would be lost. They therefore wait a little longer, until
+// all nodes have settled.
 
-// topicUnsettled is the inquiry whether a node has yet to follow its keys in the ring that the
-// query describes. The answer is empty if it has settled.
+// topicUnsettled is the inquiry whether a node has yet to settle in the ring that the query
+// describes. Use askIfSettled to send it.
 const topicUnsettled = "unsettled"
 
 // describeRing returns a text that is equal for views in which all keys have the same owners.
-func (v *view) describeRing() string { return fmt.Sprint(ringNodes(v.withKeys(v.peers))) }
+func (v *view) describeRing() string { return fmt.Sprint(ringNodes(v.withoutCrashed(v.peers))) }
 
 // hasMovedUnstored reports whether p has an unstored push whose key has another owner in v.
 func (p *ownerBatch) hasMovedUnstored(v *view) bool {
 	return p.view != v && slices.ContainsFunc(p.pushes, func(push message.Push) bool {
-		return push.Expire == 0 && v.owner(push.Key) != p.owner
+		isUnstored := push.Expire == 0
+		return isUnstored && v.owner(push.Key) != p.owner
 	})
 }
 
@@ -35,11 +40,8 @@ func (k *Keys) awaitSettled(ctx context.Context, v *view) {
 	defer cancel()
 	ring := v.describeRing()
 	for {
-		unsettled, _ := askAll(v, func(l *link.Link) (bool, error) {
-			answer, err := l.Inquire(ctx, topicUnsettled, ring)
-			return len(answer) > 0, err
-		})
-		haveAllSettled := !slices.Contains(unsettled, true) && k.isSettled(ring)
+		settled, _ := askAll(v, func(l *link.Link) (bool, error) { return askIfSettled(ctx, l, ring) })
+		haveAllSettled := !slices.Contains(settled, false) && k.isSettled(ring)
 		if haveAllSettled {
 			return
 		}
@@ -49,7 +51,15 @@ func (k *Keys) awaitSettled(ctx context.Context, v *view) {
 	}
 }
 
-// answerUnsettled is the handler of topicUnsettled.
+// askIfSettled reports whether the peer of l has settled in the given ring.
+func askIfSettled(ctx context.Context, l *link.Link, ring string) (bool, error) {
+	answer, err := l.Inquire(ctx, topicUnsettled, ring)
+	isUnsettled := len(answer) > 0
+	return !isUnsettled, err
+}
+
+// answerUnsettled is the handler of topicUnsettled. If this node has another ring than the asking
+// one, it also makes the registry read the nodes again.
 func (k *Keys) answerUnsettled(_ context.Context, ring string) ([]string, error) {
 	if k.topology.view.Load().describeRing() != ring {
 		k.topology.refreshRegistry()
@@ -57,8 +67,8 @@ func (k *Keys) answerUnsettled(_ context.Context, ring string) ([]string, error)
 	return answerYesIf(!k.isSettled(ring))
 }
 
-// isSettled reports whether this node has the given ring, and receives all relayed keys whose
-// owners it can reach.
+// isSettled reports whether this node has settled in the given ring. A key whose owner it cannot
+// reach does not count.
 func (k *Keys) isSettled(ring string) bool {
 	if !k.topology.mu.TryLock() { // The keys are being moved.
 		return false

@@ -13,10 +13,15 @@ import (
 // their clients. Each then misses the messages that the other stores, and reads them from the store
 // instead.
 //
-// A node that was frozen, or has lost the registry together with a link, may also have lost its
-// keys for a while without any change of its own ring. The interim owners report only their recent
-// messages, so such a node compares all its channels with the store.
-// So does a node that may lack the report of a former owner (former_owners.go).
+// In three cases, this node cannot tell which keys have messages that it has missed, and compares all
+// its channels with the store:
+//
+//   - It has lost its lease, for example because it was frozen.
+//   - It has lost the registry together with a link.
+//   - A former owner may have crashed before it could report its messages (former_owners.go).
+//
+// In the first two, other nodes may have owned its keys for a while without any change of its own
+// ring, and they report only their recent messages.
 
 const unlinkedPollInterval = time.Second // the pause between two passes over the keys
 
@@ -29,8 +34,8 @@ type unlinkedOwners struct {
 
 // poll reads the new messages of the keys that may belong to an unlinked node, until ctx ends.
 //
-// Each of the three events that the head of this file names makes a comparison of all channels due.
-// It stays due until it has succeeded, and is postponed while this process has no lease.
+// In the three cases above, it compares all channels instead. That comparison stays due until it has
+// succeeded, and is postponed while this process has no lease.
 func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 	if u.processes == nil {
 		return
@@ -86,7 +91,7 @@ func (u *unlinkedOwners) watchNeverLinked() {
 }
 
 // keys returns the keys with listeners that an unlinked node may own. With a static
-// list, such a node has a ring of its own, and may own any key.
+// list, an unlinked node has a ring of its own, and may own any key.
 func (u *unlinkedOwners) keys(hub *channel.Hub) []string {
 	names, v := u.names(), u.topology.view.Load()
 	if len(names) == 0 {

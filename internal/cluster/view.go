@@ -17,7 +17,7 @@ import (
 type view struct {
 	nodes    []Node                // all registered nodes, including comet processes
 	fullRing *ring.Ring            // ring of all registered nodes; nil if no node is known
-	peers    []Node                // the gopush nodes
+	peers    []Node                // the gopush nodes, which may include this one
 	ring     *ring.Ring            // ring of the gopush nodes; nil if none is known
 	self     string                // this node's name if it is in the ring, otherwise ""
 	links    map[string]*link.Link // links to the other gopush nodes, by name
@@ -57,9 +57,9 @@ func (v *view) isLinked(name string) bool {
 	return l != nil && l.Up()
 }
 
-// withKeys returns those of the given nodes that have not crashed. This process always stays, even
-// if it has taken over the name of a crashed one.
-func (v *view) withKeys(nodes []Node) []Node {
+// withoutCrashed returns those of the given nodes that have not crashed. This process always stays,
+// even if it has taken over the name of a crashed one.
+func (v *view) withoutCrashed(nodes []Node) []Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Self && slices.Contains(v.crashed, n.Name) })
 }
 
@@ -75,7 +75,7 @@ func findNode(nodes []Node, name string) (Node, bool) {
 // newView returns the view with the given registered nodes, gopush nodes and crashed nodes.
 func newView(nodes, peers []Node, crashed []string, links *link.Links) *view {
 	v := &view{nodes: nodes, peers: peers, crashed: crashed, links: map[string]*link.Link{}}
-	v.fullRing = ring.New(ringNodes(v.withKeys(nodes)))
+	v.fullRing = ring.New(ringNodes(v.withoutCrashed(nodes)))
 	for _, n := range peers {
 		if n.Self {
 			v.self = n.Name
@@ -90,7 +90,7 @@ func newView(nodes, peers []Node, crashed []string, links *link.Links) *view {
 	case slices.Equal(ringNodes(peers), ringNodes(nodes)):
 		v.ring = v.fullRing // hasCometRing relies on the two pointers being equal.
 	default:
-		v.ring = ring.New(ringNodes(v.withKeys(peers)))
+		v.ring = ring.New(ringNodes(v.withoutCrashed(peers)))
 	}
 	return v
 }
@@ -102,7 +102,9 @@ func withoutSelf(nodes []Node) []Node {
 // hasSameRings reports whether v assigns every key to the same nodes as the given earlier view
 // does, in both rings.
 func (v *view) hasSameRings(before *view) bool {
-	isSame := func(a, b []Node) bool { return slices.Equal(ringNodes(v.withKeys(a)), ringNodes(before.withKeys(b))) }
+	isSame := func(now, earlier []Node) bool {
+		return slices.Equal(ringNodes(v.withoutCrashed(now)), ringNodes(before.withoutCrashed(earlier)))
+	}
 	return v.self == before.self && isSame(v.nodes, before.nodes) && isSame(v.peers, before.peers)
 }
 

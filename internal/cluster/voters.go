@@ -15,8 +15,8 @@ import (
 type voters struct {
 	*localNode
 	topology *topology
-	// lastRefusal is the last time that a node that owns keys refused this node. It is reset to nil
-	// when this node starts to own keys, or after takeoverBeats without a refusal.
+	// lastRefusal is when this node's exclusion began or was last prolonged; see updateLastRefusal.
+	// It is nil unless the node is excluded, and is reset when the node starts to own keys.
 	lastRefusal atomic.Pointer[time.Time]
 }
 
@@ -27,7 +27,8 @@ func (vs *voters) collect(ctx context.Context, onlyJoined bool) (all []vote) {
 	defer cancel()
 	others := vs.otherNodes()
 	all = make([]vote, len(others))
-	// onlyJoined is set only before this node registers, and never with a static list.
+	// onlyJoined is set only before this node registers, and never with a static list. All the other
+	// nodes have then registered before this one.
 	registeredFirst := onlyJoined
 	var wg sync.WaitGroup
 	for i, n := range others {
@@ -139,7 +140,7 @@ func (vs *voters) fromLink(name string) vote {
 
 // A node is excluded, or kept out, if nodes that own keys refuse it. An excluded node must not take
 // over while those nodes restart: it would then own the keys, and would refuse the restarted nodes
-// because its settings differ. It therefore waits until they have been gone for takeoverBeats.
+// because its settings differ. It therefore waits until they have been gone for exclusionBeats.
 // During this wait, other nodes ignore its refusals.
 
 // updateLastRefusal begins, prolongs or ends the exclusion of this node. A refusal by a node without
@@ -148,9 +149,9 @@ func (vs *voters) fromLink(name string) vote {
 //	Refused by                          | Not excluded | Excluded
 //	a node that owns keys               | begin        | prolong
 //	another node that is not excluded   | nothing      | prolong
-//	nobody, or only by an excluded node | nothing      | end after takeoverBeats
+//	nobody, or only by an excluded node | nothing      | end after exclusionBeats
 func (vs *voters) updateLastRefusal() {
-	byOwner, byOther := false, false
+	byOwner, byNonExcluded := false, false
 	for _, l := range vs.links.All() {
 		reason, joined := l.Refused()
 		if reason == nil {
@@ -160,7 +161,7 @@ func (vs *voters) updateLastRefusal() {
 			byOwner = true
 		}
 		if !l.RefusedByExcludedNode() {
-			byOther = true
+			byNonExcluded = true
 		}
 	}
 
@@ -169,9 +170,9 @@ func (vs *voters) updateLastRefusal() {
 	switch {
 	case byOwner:
 		vs.lastRefusal.Store(&now)
-	case isExcluded && byOther:
+	case isExcluded && byNonExcluded:
 		vs.lastRefusal.Store(&now)
-	case isExcluded && now.Sub(*last) >= takeoverBeats*vs.beat:
+	case isExcluded && now.Sub(*last) >= exclusionBeats*vs.beat:
 		vs.lastRefusal.Store(nil)
 	}
 }

@@ -46,7 +46,7 @@ func TestEachOtherGopushNodeVotesOnce(t *testing.T) {
 
 func TestExclusionBeginsLastsAndEnds(t *testing.T) {
 	t.Parallel()
-	const notExcluded, long = -1, takeoverBeats * time.Second
+	const notExcluded, long = -1, exclusionBeats * time.Second
 	for _, row := range []struct {
 		peers        string
 		before, want time.Duration // the time since the last refusal

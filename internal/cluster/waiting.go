@@ -33,8 +33,9 @@ const (
 	waitingPushOverhead = 512
 	// waitingPollInterval is the pause between two checks of the waiting pushes.
 	waitingPollInterval = 20 * time.Millisecond
-	// waitingRefreshInterval is how often the registry is read while pushes wait. The usual
-	// interval would use up the second by which their time exceeds the session timeout.
+	// waitingRefreshInterval is how often the registry is read while pushes wait. A push waits only
+	// one second longer than the registry keeps a dead owner. At the registry's usual interval, this
+	// node could learn of the new owner too late.
 	waitingRefreshInterval = 250 * time.Millisecond
 )
 
@@ -57,7 +58,8 @@ func waitingBytes(pushes []message.Push) (bytes int) {
 	return bytes
 }
 
-// add adds a batch, and reports whether there was room for it. A single batch may have any size.
+// add adds a batch, and reports whether there was room for it. If no other batch waits, there is
+// room for a batch of any size.
 func (w *waitingPushes) add(p *ownerBatch) bool {
 	bytes := waitingBytes(p.pushes)
 	w.mu.Lock()
@@ -81,7 +83,8 @@ func (w *waitingPushes) add(p *ownerBatch) bool {
 	return true
 }
 
-// remove lets new pushes to the given keys pass again, unless other pushes to these keys wait.
+// remove undoes add for a batch of the given size. The argument "keys" has the key of each of its
+// pushes. New pushes to these keys then pass again, unless other pushes to them wait.
 func (w *waitingPushes) remove(keys []string, bytes int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -130,7 +133,7 @@ func (w *waitingPushes) takeArrived(queue []*ownerBatch) []*ownerBatch {
 
 // wait lets the pushes of p wait for their owner. It returns an error if they cannot wait.
 func (k *Keys) wait(p *ownerBatch) error {
-	// This node has had enough time to learn of an owner.
+	// This node knows no ring, although it has had enough time since its start to learn of one.
 	if p.view.ring == nil && time.Since(k.topology.started) > k.topology.maxPushWait {
 		return errNoNodes
 	}

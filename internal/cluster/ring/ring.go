@@ -67,6 +67,7 @@ func normalizeNodes(nodes []Node) []Node {
 	for i, n := range nodes {
 		nodes[i].Weight = min(max(n.Weight, 0), MaxWeight)
 	}
+	// Among equal names the largest weight comes first, because CompactFunc keeps the first.
 	slices.SortFunc(nodes, func(a, b Node) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(b.Weight, a.Weight)) })
 	return slices.CompactFunc(nodes, func(a, b Node) bool { return a.Name == b.Name })
 }
@@ -136,6 +137,7 @@ func (r *Ring) arc(i int) uint64 {
 	if i > 0 {
 		return uint64(r.points[i] - r.points[i-1])
 	}
+	// The arc of the first point begins after the last one, and wraps around.
 	last := r.points[len(r.points)-1]
 	return uint64(r.points[0]) + 1<<32 - uint64(last)
 }

@@ -34,6 +34,7 @@
 // finds its own record dropped ends its lease at once.
 //
 // A container platform may kill the old process at the end of a deploy, or the new one if the
-// deploy fails. So while both run, each promises in its record not to extend its own lease. The
-// other then waits for it only until its timeout, and not for ten more minutes.
+// deploy fails. So while both run, which is called an overlap, each yields: it promises in its record
+// not to extend its own lease while it cannot reach the store. The other then waits for it only until
+// its timeout, and not for ten more minutes.
 package serving

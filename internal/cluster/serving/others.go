@@ -78,7 +78,9 @@ func (l *Lease) read(ctx context.Context) error {
 	return l.readErr
 }
 
-// readRecords reads the store once, and applies the records. The caller must hold l.reading.
+// readRecords reads the store once, and updates l.others. It also ends the lease if another process
+// has dropped the own record, and drops the records that are left over. The caller must hold
+// l.reading.
 func (l *Lease) readRecords(ctx context.Context) error {
 	ownID := *l.id.Load()
 	list, err := l.cfg.Store.ListLeases(ctx)
@@ -129,11 +131,11 @@ func (l *Lease) isLeftOver(id string, r record) bool {
 		return false
 	}
 
-	// This process has just bound the sockets of that one, which must have crashed unless FindRunning
-	// has seen it write.
+	// This process has just started with the same machine and sockets as the process of r. That one
+	// must therefore have crashed, unless FindRunning has seen it write.
 	isFirstRead := l.goodReadAt.IsZero()
 	isReplaced := isFirstRead && r.Place == l.cfg.Place && id != l.foundRunning
-	// The store has returned to an older state.
+	// The record had already ended, so the store has returned to an older state.
 	isRestored := l.others.hasEnded(id, r)
 	return isReplaced || isRestored
 }

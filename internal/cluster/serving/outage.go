@@ -15,8 +15,8 @@ import (
 const Topic = "serving-lease"
 
 // Answer tells another process for how long this one will keep the record whose ID is the query.
-// The answer is empty if this process does not know the record. If the record is this process's
-// own, the question ends its lease. Answer is a peers.Handler.
+// The answer is empty if this process does not know the record, although it can reach the store. If
+// the record is this process's own, the question ends its lease. Answer is a peers.Handler.
 func (l *Lease) Answer(_ context.Context, id string) ([]string, error) {
 	if id == *l.id.Load() {
 		l.endNow() // The asking process has the store, and wants to drop this one's record.
@@ -26,7 +26,7 @@ func (l *Lease) Answer(_ context.Context, id string) ([]string, error) {
 		return []string{remaining.String()}, nil
 	}
 	if l.storeErr.Load() != nil {
-		return []string{l.cfg.Timeout.String()}, nil // The record may be newer than the outage.
+		return []string{l.cfg.Timeout.String()}, nil // This process may never have read the record.
 	}
 	return nil, nil
 }
@@ -71,7 +71,8 @@ const (
 )
 
 // askForTime returns the shortest time for which the other processes will keep this one's record.
-// It returns 0 unless the processes that answer, together with this one, are a majority.
+// It returns 0 unless the processes that answer, together with this one, are a majority. It also
+// returns 0 if any of them will not keep the record, or if this process has promised to yield.
 func (l *Lease) askForTime(ctx context.Context) time.Duration {
 	if l.yields.Load() {
 		return 0

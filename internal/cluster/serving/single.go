@@ -34,8 +34,8 @@ func (l *Lease) FindRunning(ctx context.Context) {
 		}
 		l.noteRunning(records)
 
-		isSettled := l.IsOverlapping() || len(l.firstRecords) == 0 || time.Now().After(deadline)
-		if isSettled {
+		isDecided := l.IsOverlapping() || len(l.firstRecords) == 0 || time.Now().After(deadline)
+		if isDecided {
 			return
 		}
 		if sleep.For(ctx, l.pollInterval()) != nil {
@@ -48,7 +48,7 @@ func (l *Lease) FindRunning(ctx context.Context) {
 func (l *Lease) pollInterval() time.Duration { return l.interval / 8 }
 
 // noteRunning begins an overlap if another process has written one of the records since FindRunning
-// first read them. That includes a new record, because counters begin at 1.
+// first read them. That includes a new record: its counter is at least 1, and a missing one reads as 0.
 func (l *Lease) noteRunning(records map[string]record) {
 	for id, r := range records {
 		if !r.Ended && r.Counter != l.firstRecords[id].Counter {
@@ -145,7 +145,8 @@ func (l *Lease) Overlapping() (names []string) {
 	return slices.Compact(names)
 }
 
-// mustYield returns the value of record.Yields. It reports whether another process is running.
+// mustYield reports whether this process must promise not to extend its own lease (record.Yields).
+// That is so during an overlap, as long as another process keeps writing its record.
 func (l *Lease) mustYield() bool {
 	isRunning := func(e *entry) bool { return !e.wasInactive }
 	return l.IsOverlapping() && l.others.contains(isRunning)

@@ -19,7 +19,8 @@ type watchlist struct {
 	ended map[string]ending
 	// seen has the times at which a record was found to have changed since the previous read.
 	seen periods
-	// isOverlapping is set whenever a time is added to "seen". It changes only under mu.
+	// isOverlapping is set whenever a time is added to "seen", and cleared by Lease.EndOverlap. It
+	// changes only under mu.
 	isOverlapping atomic.Bool
 }
 
@@ -39,10 +40,12 @@ type entry struct {
 	wasInactive bool
 	// isInherited means that the record has not changed since this process first read the store.
 	isInherited bool
-	// writtenAfter is when a read began that did not find this counter yet.
+	// writtenAfter is a time before the record was written: the start of the last read that did not
+	// find it yet. It is zero if the first read found the record.
 	writtenAfter time.Time
 }
 
+// isActive reports whether the process has recently written its record.
 func (e *entry) isActive() bool { return e.silence < e.Timeout/2 }
 
 // update applies the records that were just read from the store. The argument lastRead is when the
@@ -110,8 +113,8 @@ func (w *watchlist) age(d time.Duration) map[string]entry {
 	return silent
 }
 
-// restart gives every process its whole timeout again. It is called when the store has failed.
-func (w *watchlist) restart() {
+// resetSilence gives every process its whole timeout again. It is called when the store has failed.
+func (w *watchlist) resetSilence() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range w.entries {
