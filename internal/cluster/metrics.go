@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -90,13 +91,29 @@ type lagStats struct {
 	seconds prometheus.Histogram // nil until Register is called
 
 	mu sync.Mutex
-	// the largest recent delay, by name of the sending node; guarded by mu
-	worst map[string]worstLag
+	// by name of the sending node; guarded by mu
+	recent map[string]*recentLags
 }
+
+// recentLags holds the largest delay of each second that lagWindow touches. The index is the Unix time
+// modulo the length.
+type recentLags [lagWindow/time.Second + 1]worstLag
 
 type worstLag struct {
 	lag  time.Duration
 	when time.Time
+}
+
+func (w worstLag) isRecent(now time.Time) bool { return now.Sub(w.when) <= lagWindow }
+
+// largest returns the largest delay within lagWindow before now, or 0.
+func (r *recentLags) largest(now time.Time) (lag time.Duration) {
+	for _, w := range r {
+		if w.isRecent(now) {
+			lag = max(lag, w.lag)
+		}
+	}
+	return lag
 }
 
 // record records the delay of a relayed message. The arguments are the name of the sending node,
@@ -108,21 +125,29 @@ func (s *lagStats) record(name string, id int64, now time.Time) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w, isKnown := s.worst[name]
-	isOutdated := now.Sub(w.when) > lagWindow
-	if lag < w.lag && !isOutdated {
-		return
+	r := s.recent[name]
+	if r == nil {
+		r = s.addNodeLocked(name, now)
 	}
 
-	if s.worst == nil {
-		s.worst = map[string]worstLag{}
+	w := &r[now.Unix()%int64(len(r))]
+	isOfAnotherSecond := w.when.Unix() != now.Unix()
+	if isOfAnotherSecond || lag >= w.lag {
+		*w = worstLag{lag, now}
 	}
-	// Before adding a node, delete the outdated entries. Otherwise the map would keep growing as
-	// nodes are replaced by nodes with new names.
-	if !isKnown {
-		maps.DeleteFunc(s.worst, func(_ string, old worstLag) bool { return now.Sub(old.when) > lagWindow })
+}
+
+// addNodeLocked adds an entry for the named node. It first deletes the entries without a recent message,
+// because the map would otherwise keep growing as nodes are replaced by nodes with new names.
+func (s *lagStats) addNodeLocked(name string, now time.Time) *recentLags {
+	if s.recent == nil {
+		s.recent = map[string]*recentLags{}
 	}
-	s.worst[name] = worstLag{lag, now}
+	maps.DeleteFunc(s.recent, func(_ string, r *recentLags) bool {
+		return !slices.ContainsFunc(r[:], func(w worstLag) bool { return w.isRecent(now) })
+	})
+	s.recent[name] = new(recentLags)
+	return s.recent[name]
 }
 
 // Lag returns the largest delay of a message from the named node in the last ten seconds.
@@ -130,8 +155,8 @@ func (c *Cluster) Lag(name string) time.Duration {
 	s := &c.Stats.lag
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if w := s.worst[name]; time.Since(w.when) <= lagWindow {
-		return w.lag
+	if r := s.recent[name]; r != nil {
+		return r.largest(c.cfg.Now())
 	}
 	return 0
 }
