@@ -16,7 +16,8 @@ type Caller interface {
 type callerKey struct{}
 
 // WithoutCancel is like context.WithoutCancel, but CallerOf still learns when ctx ends. So the work
-// for a request continues after its sender has left, but its pushes do not wait for an owner.
+// for a request continues after its sender has left, but its pushes then stop waiting for the node
+// that owns their key.
 func WithoutCancel(ctx context.Context) context.Context {
 	return context.WithValue(context.WithoutCancel(ctx), callerKey{}, ctx)
 }
@@ -24,6 +25,7 @@ func WithoutCancel(ctx context.Context) context.Context {
 // WithoutWaiting returns a context whose pushes fail instead of waiting for an owner. It is for a
 // sender that keeps its pushes and repeats them itself.
 func WithoutWaiting(ctx context.Context) context.Context {
+	// Only CallerOf sees this ended context, so it reports a sender that has already left.
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	return context.WithValue(ctx, callerKey{}, ended)

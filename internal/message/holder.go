@@ -10,10 +10,13 @@ import (
 )
 
 // Holder says whose position in a key is meant. A position is the highest message ID that its
-// holder has acknowledged. Exactly one of User, Token and Temporary is set.
+// holder has acknowledged. Each device has its own. The read marker is a further position that
+// belongs to no device: the ID up to which the user has read the key.
+//
+// Exactly one of User, Token and Temporary is set.
 type Holder struct {
 	User   string
-	Token  uint64 // the tag of a registered token that names no user
+	Token  uint64 // identifies a registered token that names no user; see TagOf
 	Device string // empty for the read marker
 
 	Temporary Temporary `json:"-"`
@@ -49,8 +52,9 @@ var (
 	ErrNotIssued = errors.New("the ID is above that of the key's newest message")
 )
 
-// These errors come with a valid position of a temporary device. The device may have had an earlier
-// position, so its client must be told of a gap.
+// These errors are no refusals. They are returned together with a valid position, from which a
+// temporary device starts. The device may have had an earlier position, so its client must get a
+// gap notice.
 var (
 	// ErrPositionLost means that the store has recently lost its data.
 	ErrPositionLost = errors.New("the position of the device may have been lost")
@@ -74,13 +78,14 @@ func CheckDevice(name string) error {
 	return nil
 }
 
-// ReadMarker reports that a user's read marker or marks in a key have changed. Reports from
-// different nodes may overtake each other.
+// ReadMarker reports that a user's read marker or marks in a key have changed. A mark says that one
+// message is read, unread or archived. Reports from different nodes may overtake each other.
 type ReadMarker struct {
 	Key, User string
-	ID        int64
+	ID        int64  // the read marker
 	Unread    int    // the number of unread messages
 	Client    string // the ID of the connection that has made the change, or empty
-	// Inbox has further JSON members for the notice, each after a comma, if the user has marks.
+	// Inbox is empty unless the user has marks. It then has further JSON fields, each after a comma,
+	// which AppendJSON adds to the notice for clients.
 	Inbox string `json:",omitempty"`
 }

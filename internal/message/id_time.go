@@ -2,8 +2,9 @@ package message
 
 import "fmt"
 
-// unitOfTime returns the unit in which n is a Unix time of this century, or "". No ID that a node
-// has assigned lies in one of these ranges.
+// unitOfTime returns the unit in which n is a plausible Unix time, or "". Each range begins in the
+// year 2001, and ends in 2096, or in 2286 for seconds. No ID that a node has assigned lies in one of
+// these ranges.
 func unitOfTime(n int64) string {
 	switch {
 	case 1e9 <= n && n < 1e10:
@@ -19,16 +20,19 @@ func unitOfTime(n int64) string {
 }
 
 // CheckNotTime returns an error that matches ErrNotIssued if id, which should be the ID of one of a
-// key's messages, is a Unix time. The parameter "oldest" is the ID of the key's oldest stored
-// message, or 0. It distinguishes such a mistake from a low ID that a backend has chosen with XADD.
+// key's messages, is a Unix time instead. The parameter "oldest" is the ID of the key's oldest stored
+// message, or 0.
+//
+// With XADD, a backend can choose low IDs, which may look like times. So every id is accepted
+// unless the key's oldest message shows that the key has no low IDs.
 func CheckNotTime(id, oldest int64) error {
-	const lowestAssigned = 1e16 // the year 2001
-	if oldest >= lowestAssigned && unitOfTime(id) != "" {
+	if oldest >= lowestAssignedID && unitOfTime(id) != "" {
 		return timeAsID(id)
 	}
 	return nil
 }
 
+// timeAsID is the error for a Unix time that was given instead of an ID.
 type timeAsID int64
 
 func (t timeAsID) Error() string {

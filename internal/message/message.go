@@ -43,7 +43,8 @@ type Message struct {
 // Stored reports whether m was stored for clients that are offline.
 func (m *Message) Stored() bool { return !m.Expires.IsZero() }
 
-// Never is the value of Message.Expires for a stored message that is kept until it is trimmed.
+// Never is the value of Message.Expires for a stored message that is kept until it is trimmed. It is
+// a time more than 30,000 years ahead.
 var Never = time.Unix(1<<40, 0)
 
 // Push is a request to send Payload to the subscribers of Key.
@@ -57,9 +58,11 @@ type Push struct {
 	// another scan. The links between nodes and the stores do not carry this field.
 	Compact bool
 	// ByNode means that the node itself has written the message, and no backend or client. Only such
-	// a push may go to the hub's reserved key. The links between nodes do not carry this field.
+	// a push may go to the key that the hub reserves for the node's events. The links between nodes do
+	// not carry this field.
 	ByNode bool
-	// Priority is Normal unless the backend has stated one, or a node has divided the request.
+	// Priority is Normal unless the backend has stated one. A node that divides a request among the
+	// owners of its keys also sets it, to the DefaultPriority of the whole request.
 	Priority Priority
 	GID      int
 	Expire   time.Duration // how long to store the message for offline clients; 0 means unstored
@@ -69,8 +72,8 @@ type Push struct {
 	IDs     IDRange // range in which the message ID must lie; zero lets the node choose the ID
 	Trim    Trim    // old messages to remove when this message is stored; zero means none
 	Meta    *Meta   // the sender and tags; nil if there are none
-	// WakeAfter is the time within which users must acknowledge the message, or they are woken. With
-	// 0, the key's namespace decides. See also NoWake.
+	// WakeAfter is the time within which users must acknowledge the message, or they are woken; see
+	// Deadline. With 0, the key's namespace decides. With NoWake, nobody is woken.
 	WakeAfter time.Duration
 	// After, if it is not 0, is the ID that the key's last stored message must have. Otherwise the
 	// push fails with ErrStreamChanged. The links between nodes do not carry this field.

@@ -6,7 +6,8 @@ import "errors"
 // more urgent. Links and stores carry these values, so they must not change.
 type Priority int8
 
-// A backend can state Low and High. If it states nothing, DefaultPriority decides.
+// A backend can state Low and High. If it states nothing, DefaultPriority decides by the size of
+// the request. Bulk work is everything below Normal, and a campaign is bulk work of the priority Low.
 const (
 	Low       Priority = -2 // a campaign, for which no other work waits
 	SmallBulk Priority = -1 // bulk work that does not wait for a campaign
@@ -14,10 +15,11 @@ const (
 	High      Priority = 1
 )
 
-// A request is bulk work from BulkPushes pushes on, and a campaign from campaignPushes on.
+// These are the sizes at which DefaultPriority lowers the priority of a request. Only the pushes
+// that state no priority are counted.
 const (
-	BulkPushes     = 64
-	campaignPushes = 500
+	BulkPushes     = 64  // the smallest request of the priority SmallBulk
+	campaignPushes = 500 // the smallest request of the priority Low
 )
 
 // DefaultPriority returns the priority for those pushes of a request that state none.

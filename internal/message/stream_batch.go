@@ -5,7 +5,8 @@ package message
 //
 // The producer of the Durable Streams library sends a batch only when it has reached 1 MiB. The
 // last piece of a batch may add another MiB, and so may the commas between small JSON values. A
-// batch must be stored atomically, so it is one message. A limit below the default stays exact.
+// batch must be stored atomically, so it is one message, and the limit is raised to at least 3 MiB.
+// A setting below 1 MiB is not raised.
 func MaxStreamBatchBytes(maxMessageBytes int) int {
 	const fullBatch = 1 << 20
 	if maxMessageBytes < fullBatch {

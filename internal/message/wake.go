@@ -16,7 +16,8 @@ const (
 // ErrWakeAfter means that a push asks for a wake-up that cannot work.
 var ErrWakeAfter = errors.New("bad wake_after")
 
-// Deadline says that the users of Key are woken unless they acknowledge a message within Delay.
+// Deadline says that the users of Key are woken unless they acknowledge its message within Delay.
+// To wake a user is to notify the user's phones and browsers, and the backend, of a missed message.
 type Deadline struct {
 	Key      string
 	ID       int64
@@ -24,19 +25,20 @@ type Deadline struct {
 	Priority Priority
 }
 
-// A WakeMark records whether a push has set its own wake_after. With it, a notification whose
-// message is gone can tell which of the following messages may take its place.
+// A WakeMark records in a stored message whether its push has set wake_after. If the message of a
+// notification is no longer stored, a later message may take its place, and the marks show which
+// of those messages may wake a user.
 type WakeMark uint8
 
 // These are the values of a WakeMark. Stores keep them, so they must not change.
 const (
-	WakesByNamespace WakeMark = iota
-	WakesAlways
-	WakesNever
+	WakesByNamespace WakeMark = iota // Push.WakeAfter was 0
+	WakesAlways                      // Push.WakeAfter was positive
+	WakesNever                       // Push.WakeAfter was NoWake
 )
 
 // WithWakeMark returns the Meta to store for a push with the given Push.WakeAfter. It does not
-// change m, which may be nil.
+// change m, which may be nil. The messages of a stream get no mark.
 func (m *Meta) WithWakeMark(wakeAfter time.Duration) *Meta {
 	if wakeAfter == 0 || m.StreamKind() != NoStream {
 		return m

@@ -64,9 +64,13 @@ func ParseAck(text []byte) (Ack, error) {
 	return Ack{ID: id, Device: device, idText: idText}, nil
 }
 
-// AppendAnswer appends the answer to a. The error is nil if the receipt is stored. A refusal has
-// the code that POST /v1/ack has for the same cause. If that cause is a limit, its description
-// follows.
+// AppendAnswer appends the reply to a, given the result of storing the receipt:
+//
+//	+k MID        err is nil
+//	-k MID CODE   otherwise
+//
+// CODE is the code that POST /v1/ack has for the same cause. If that cause is a limit of the node,
+// its description follows.
 func (a Ack) AppendAnswer(dst []byte, err error) []byte {
 	code := "unavailable"
 	switch {

@@ -14,7 +14,16 @@ import (
 // This file finds the mistakes in requests that are served nevertheless, because released clients
 // may make them. No description contains a value, which could be a token.
 
+// These bounds tell message IDs from other numbers. An ID counts ticks of 100 ns since 1970.
+const (
+	idOf2001 = 1e16
+	idOf2096 = 4e16
+	// A client may send a small number, such as 0 or 1, on purpose, to get all stored messages.
+	maxSmallNumber = 1e8
+)
+
 // findMistake describes an argument of s that is valid but probably not meant so, or returns "".
+// The parameters are the arguments VERSION and MID, as the client has written them.
 func (s *Sub) findMistake(version, id string) string {
 	switch {
 	case !s.Resume && looksLikeID(version):
@@ -35,20 +44,24 @@ func looksLikeID(text string) bool {
 		return false // The error of ParseWholeID would cost each subscriber allocations.
 	}
 	id, _ := message.ParseWholeID(text) // The ID is 0 after an error.
-	return 1e16 <= id && id < 4e16
+	return idOf2001 <= id && id < idOf2096
 }
 
-// looksDamaged reports whether an ID, which the client has written as text, seems to be a time or
-// to have been cut to 32 bits. A small number or the form "MS-SEQ" is taken to be meant so.
+// looksDamaged reports whether an ID, which the client has written as text, is a large number that
+// is no message ID. For example, a client that should send 17979642194297236 may send its time in
+// milliseconds, 1797964219429, or its low 32 bits, 2855141780. A small number or the form "MS-SEQ" is
+// taken to be meant so.
 func looksDamaged(id int64, text string) bool {
-	isLargeNumber := id > 1e8 && !strings.Contains(text, "-")
+	isLargeNumber := id > maxSmallNumber && !strings.Contains(text, "-")
 	return isLargeNumber && !looksLikeID(text)
 }
 
 // looksLikeMilliseconds reports whether a heartbeat would be a usual one, in whole seconds, if its
-// number counted milliseconds. A whole number of hours is taken to be meant so.
+// number counted milliseconds. For example, a client that sends 30000 probably means 30 seconds, but
+// gets 30,000 seconds. A whole number of hours is taken to be meant so.
 func looksLikeMilliseconds(heartbeat time.Duration) bool {
-	meant := heartbeat / 1000
+	const millisecondsPerSecond = 1000
+	meant := heartbeat / millisecondsPerSecond
 	isUsual := meant >= 10*time.Second && meant%time.Second == 0
 	return isUsual && heartbeat%time.Hour != 0
 }
@@ -61,12 +74,18 @@ type route struct {
 
 func (r route) takes(name string) bool { return slices.Contains(r.parameters, name) }
 
+// These routes have rules of their own below.
+const (
+	subPath           = "/sub" // the subscriber protocol over WebSocket
+	centrifugeSSEPath = "/connection/sse"
+)
+
 var routes = []route{
-	{"/sub", []string{"key", "heartbeat", "token", "ver", "mid"}},
+	{subPath, []string{"key", "heartbeat", "token", "ver", "mid"}},
 	{"/v1/sub", []string{"key", "token", "after", "device", "deletions", "filter", "join_leave", "lastEventId"}},
 	{"/v1/stream/KEY", []string{"token", "offset", "live", "cursor"}},
 	{"/connection/websocket", []string{"format"}},
-	{"/connection/sse", []string{"cf_connect"}},
+	{centrifugeSSEPath, []string{"cf_connect"}},
 	{"/connection/http_stream", nil},
 	{"/app/KEY", []string{"protocol", "version"}},
 }
@@ -107,11 +126,11 @@ func QueryMistakes(u *url.URL) (mistakes []Mistake) {
 	if own.path == "" {
 		return nil
 	}
-	if own.takes("cf_connect") && u.RawQuery == "" {
+	if own.path == centrifugeSSEPath && u.RawQuery == "" {
 		return []Mistake{{Text: "the parameter cf_connect is missing; EventSource without a Centrifuge SDK needs /v1/sub/KEY"}}
 	}
 
-	accepted := make([]string, 0, 8)
+	accepted := make([]string, 0, 8) // A constant capacity keeps the list on the stack.
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
 		name, value, _ := strings.Cut(pair, "=")
 		if !isKnownParameter(name) {
@@ -157,7 +176,8 @@ func (r route) whyIgnored(name, value string, accepted []string) string {
 func (r route) describeIgnored(u *url.URL, name, cause string) Mistake {
 	text := fmt.Sprintf("the parameter %s is ignored, because %s", name, cause)
 	asksToResume := slices.Contains(positionParameters, name)
-	lacksMID := r.takes("mid") && u.Query().Get("mid") == ""
+	// On /sub, a client without mid silently gets only new messages.
+	lacksMID := r.path == subPath && u.Query().Get("mid") == ""
 	if asksToResume && lacksMID {
 		return Mistake{Text: text + "; without mid, the client gets no missed messages", LosesMessages: true}
 	}

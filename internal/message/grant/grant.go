@@ -8,9 +8,9 @@
 // and the result is a Grant. Access can end while a request waits for a hook or for the store, so
 // each use of a Grant repeats the decision. That does not block or allocate.
 //
-// A Grant lasts for one request. A subscription keeps only a packed credential, so idle
-// connections do not grow, and a delivery checks nothing. The code that ends a client's access must
-// therefore also end its subscriptions.
+// A Grant lasts for one request. A subscription keeps no Grant, but only a compact form of the
+// credential, so idle connections do not grow, and a delivery checks nothing. The code that ends a
+// client's access must therefore also end its subscriptions.
 package grant
 
 import (
@@ -39,7 +39,12 @@ type Grant struct {
 func New(issuer Issuer, r Request) Grant { return Grant{r, issuer} }
 
 // ForBackend returns a Grant with all rights, for a caller whose API key has been checked.
-func ForBackend(key string) Grant { return OnBehalfOf("", key, nil) }
+func ForBackend(key string) Grant {
+	// A nil *Removals is a valid Issuer, which accepts every request. It differs from the nil Issuer
+	// of the zero Grant, which allows nothing.
+	var noRemovals *Removals
+	return OnBehalfOf("", key, noRemovals)
+}
 
 // OnBehalfOf is like ForBackend, for a backend that stores something for user. The Grant ends when
 // that user is removed from the key.
@@ -49,7 +54,7 @@ func OnBehalfOf(user, key string, removals *Removals) Grant {
 	return Grant{request: r, issuer: removals}
 }
 
-// Key returns the key that g opens.
+// Key returns the key to which g grants access.
 func (g Grant) Key() string { return g.request.Key }
 
 // Credential returns the client's verified credential.

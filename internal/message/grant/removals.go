@@ -22,17 +22,25 @@ var ErrRemoved = errors.New("the access of the client has changed while its requ
 // false positive, the client repeats its request, or the backend is asked again. The zero value is
 // ready to use, and a nil *Removals has no removals. It is safe for concurrent use.
 type Removals struct {
-	mu    sync.Mutex // held by Add; readers need no lock
-	count atomic.Uint64
-	// latest has, for each hash of a Removal, the value of count after the latest such removal.
+	mu    sync.Mutex    // held by Add; readers need no lock
+	count atomic.Uint64 // the number of removals so far, which is the present Stamp
+	// latest is a hash table of stamps. Each Removal hashes to three slots, which it may share with
+	// others. A slot has the value of count after the latest removal that hashes to it.
 	latest [1 << 14]atomic.Uint64
 }
 
-// Removal says who has been removed from which keys. It sets at most one field besides Key.
+// Removal says who has been removed from which keys. Only these combinations have an effect:
+//
+//	Field      With Key                        Without Key
+//	User       the user, from the key          the user, from all keys
+//	none       the key's anonymous clients     all anonymous clients
+//	AllUsers   all clients of the key          -
+//	Token      one token of the key            -
+//	AllTokens  all tokens of the key           all tokens of all keys
 type Removal struct {
-	Key       string // empty for all keys
-	User      string // empty for the anonymous clients, or if one of the following fields is set
-	Token     uint64 // the tag of a revoked token
+	Key       string
+	User      string
+	Token     uint64 // identifies a revoked token; see message.TagOf
 	AllUsers  bool
 	AllTokens bool
 }

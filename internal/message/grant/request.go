@@ -21,9 +21,9 @@ const (
 	Presence
 	Count  // learn the number of subscribers
 	Resume // begin a subscription with stored messages, or read a stream
-	// SharedGroups accompanies other rights for a client that reads or changes the consumer groups
-	// which backends use too. With auth = token it needs a registered token, and a list of keys never
-	// gives it.
+	// SharedGroups is needed, in addition to other rights, to read or change the consumer groups
+	// which backends use too. With auth = token, the client must have a registered token. Being listed
+	// as a subscriber of the key is never enough; see Request.IsListed.
 	SharedGroups
 )
 
@@ -33,14 +33,17 @@ type Rules uint8
 const (
 	// PerKey is for a client that sends a credential together with each key.
 	PerKey Rules = iota
-	// Legacy is like PerKey, but the setting legacy_history applies too.
+	// Legacy is like PerKey, but the setting legacy_history may let the client read stored messages
+	// without a token, as gopush-cluster does.
 	Legacy
-	// Connected is for a client that identifies itself once. The setting "rules" applies too.
+	// Connected is for a client that identifies itself once per connection, as in Centrifuge's
+	// protocol. The setting "rules" applies too.
 	Connected
 	// AnyProtocol is for a request that accompanies a subscription, such as an acknowledgement. The
 	// client must be allowed to subscribe with at least one protocol.
 	AnyProtocol
-	// Signed is for a client whose signature the protocol has verified with its own signing keys.
+	// Signed is for a client whose signature the protocol has verified with its own signing keys, as
+	// Pusher's protocol does.
 	Signed
 	// Backend is for a caller with an API key, to which no rule applies.
 	Backend
@@ -51,8 +54,9 @@ type Request struct {
 	Key        string
 	Credential message.Credential
 	User       string // the user of the client's connection, if it has one
-	Since      Stamp  // see NewRequest
-	// ForceRecovery is the override of that name from the token or the subscribe hook, or nil.
+	Since      Stamp  // only removals after this moment concern the request; see NewRequest
+	// ForceRecovery is the value of "force_recovery" with which the token or the subscribe hook
+	// overrides whether the client may resume. It is nil if there is no override.
 	ForceRecovery *bool
 
 	Signer message.Signer // of a Connected client's connection token, or 0
@@ -62,7 +66,9 @@ type Request struct {
 	// backend says so.
 	IsServerSide bool
 	IsSubscribed bool // the client subscribes to Key, or is about to
-	IsApproved   bool // the message is pushed only if the publish hook accepts it
+	// IsApproved means that the caller takes care of the publish hook's approval: it pushes the
+	// message only if the hook accepts it. The hook need not have been asked yet.
+	IsApproved bool
 	// HasKeyUser means that only a token for one key has named User. Such a user has no rights in
 	// the keys for which the client has no token.
 	HasKeyUser bool
@@ -91,17 +97,17 @@ func (r Request) Under(rules Rules) Request {
 // IsListed reports whether a backend has chosen the client as a subscriber of r.Key, for example in
 // the claim "channels" of its connection token.
 func (r *Request) IsListed() bool {
-	// A public page prints a token with such a list. Its visitors may listen, but must not take
-	// messages away from the backend's workers.
+	// A token that lists keys may be printed in a public page. The page's visitors may listen, but
+	// must not take messages away from the backend's workers by reading from their consumer groups.
 	if r.Need&SharedGroups != 0 {
 		return false
 	}
 	return r.IsServerSide || r.Credential.Lists(r.Key)
 }
 
-// Proof returns the strength of the client's credential for r.Key. A subscription that a backend
-// has started counts as a token for the key. That is not needed for a Signed client, which may be
-// server-side too: its protocol has made the checks that depend on a proof.
+// Proof returns the strength of the client's credential for r.Key. If a backend has subscribed a
+// Connected client, that counts as a token for the key. A Signed client does not need this rule,
+// because its protocol has made the checks that depend on a proof.
 func (r *Request) Proof() message.Proof {
 	if r.IsServerSide && r.Rules == Connected {
 		return message.TokenProof

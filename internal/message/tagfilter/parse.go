@@ -32,7 +32,8 @@ func Parse(conditions []string) (*Filter, error) {
 	return New(&root)
 }
 
-// signs lists the signs of the comparisons. A sign comes before those that are a prefix of it.
+// signs lists the signs of the comparisons, each with its name in Node.Cmp. The first match counts,
+// so ">=" must come before ">". The signs for equality mean "in", because they take a list.
 var signs = []struct{ text, cmp string }{
 	{"==", "in"},
 	{"!=", "nin"},

@@ -248,8 +248,9 @@ func (t *term) match(tags map[string]string) bool {
 	return t.compare(value, isPresent)
 }
 
-// compare applies the comparison t to the value of its tag. The value of a missing tag is empty,
-// and t.value never is.
+// compare applies the comparison t to the value of its tag. The value of a missing tag is empty.
+// A comparison with t.value need not look at isPresent, because checkOperands refuses an empty
+// t.value, so a missing tag never equals or contains it.
 func (t *term) compare(value string, isPresent bool) bool {
 	switch t.kind {
 	case equal:

@@ -12,8 +12,8 @@ import (
 // size depends on the family, and then type-length-value fields (TLVs).
 const (
 	fixedBytes = len(signature) + 4
-	v2Local    = 0x20
-	v2Proxy    = 0x21
+	v2Local    = 0x20 // version 2, and the command LOCAL: the proxy's own connection
+	v2Proxy    = 0x21 // version 2, and the command PROXY: a client's connection
 	// typeCRC is the type of the TLV that holds the CRC-32C of the header. The checksum is computed
 	// with its own four bytes set to zero.
 	typeCRC = 0x03
@@ -30,7 +30,12 @@ const (
 )
 
 // addressBlockBytes is the size of the address block in bytes, indexed by family.
-var addressBlockBytes = [...]int{0, 12, 36, 216}
+var addressBlockBytes = [...]int{
+	0,   // unspecified
+	12,  // IPv4
+	36,  // IPv6
+	216, // Unix sockets
+}
 
 // parseBinary parses a version 2 header.
 func parseBinary(b []byte) (Header, error) {

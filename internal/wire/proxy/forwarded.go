@@ -42,19 +42,19 @@ func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (clie
 //
 // X-Real-IP alone is not reliable, because a proxy may have passed on a value that the client set.
 func clientFromHeaders(h http.Header, trusted func(netip.Addr) bool) (netip.Addr, error) {
-	list, standard := h["X-Forwarded-For"], h["Forwarded"]
-	if len(standard) == 0 {
+	xForwarded, forwarded := h["X-Forwarded-For"], h["Forwarded"]
+	if len(forwarded) == 0 {
 		// A missing X-Forwarded-For counts as one empty hop, which gives the zero Addr.
-		return rightmostUntrusted(xForwardedFor(list), trusted), nil
+		return rightmostUntrusted(xForwardedFor(xForwarded), trusted), nil
 	}
 	// The trusted proxy has appended its element to the last header, so an open quote there hides
 	// that element. For the earlier headers, see forwardedFor.
-	if hasOpenQuote(standard[len(standard)-1]) {
+	if hasOpenQuote(forwarded[len(forwarded)-1]) {
 		return netip.Addr{}, ErrDisagree
 	}
 
-	client := rightmostUntrusted(forwardedFor(standard), trusted)
-	if len(list) > 0 && client != rightmostUntrusted(xForwardedFor(list), trusted) {
+	client := rightmostUntrusted(forwardedFor(forwarded), trusted)
+	if len(xForwarded) > 0 && client != rightmostUntrusted(xForwardedFor(xForwarded), trusted) {
 		return netip.Addr{}, ErrDisagree
 	}
 	return client, nil

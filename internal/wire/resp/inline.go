@@ -25,7 +25,7 @@ func parseInline(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 		case len(out) == lim.MaxArgs:
 			return out, 0, tooManyArgsError(len(out)+1, lim)
 		case len(arg) > lim.MaxArgBytes:
-			return out, 0, tooLongError(len(arg), 0, lim)
+			return out, 0, argumentTooLongError(len(arg), lim)
 		}
 		out = append(out, arg)
 		line = line[size:]

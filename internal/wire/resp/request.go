@@ -38,7 +38,7 @@ func ParseRequest(args [][]byte, buf []byte, lim Limits, inline bool) (out [][]b
 	// A request that fills the limit and is still incomplete can only exceed it.
 	isIncomplete := n == 0 && err == nil
 	if isIncomplete && len(buf) == lim.MaxBytes {
-		err = tooLongError(0, len(buf)+1, lim)
+		err = requestTooLongError(len(buf)+1, lim)
 	}
 	return out, n, err
 }
@@ -90,6 +90,7 @@ func parseArray(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 // therefore below all limits of Redis. In any other case n is 0. It must stay small enough for the
 // compiler to inline it.
 func parseShortHeader(buf []byte) (value, n int) {
+	// The loop must also reach the CR, so it accepts one digit less than maxDigits.
 	for at := 1; at < len(buf) && at <= maxDigits; at++ {
 		c := buf[at]
 		if '0' <= c && c <= '9' {
@@ -97,11 +98,12 @@ func parseShortHeader(buf []byte) (value, n int) {
 			continue
 		}
 
-		// The line must end here, after at least one digit.
+		// The line must end here, after at least one digit. As in cutHeader, any byte after the CR
+		// counts as the LF, but it must have arrived.
 		if c != '\r' || at+1 == len(buf) || at == 1 {
 			break
 		}
-		// Only a single digit may be a leading zero.
+		// A number may begin with a zero only if it is "0".
 		if buf[1] == '0' && at > 2 {
 			break
 		}
@@ -152,17 +154,17 @@ func cutHeader(buf []byte, tooLongReason string) (line []byte, n int, err error)
 }
 
 // findLineEnd returns the index of the byte that terminates the first line of buf, or -1 if that
-// byte has not arrived yet. The parameter "end" is the terminator to look for. If the line is too
-// long, findLineEnd returns -1 and an error with the given reason. A terminator after a NUL byte is
-// not found, because Redis searches for it with strchr.
-func findLineEnd(buf []byte, end byte, reason string) (at int, err error) {
+// byte has not arrived yet. If the line is too long, findLineEnd returns -1 and an error with the
+// given reason. A terminator after a NUL byte is not found, because Redis searches for it with
+// strchr.
+func findLineEnd(buf []byte, terminator byte, tooLongReason string) (at int, err error) {
 	within := buf[:min(len(buf), maxLine+1)]
-	at = bytes.IndexByte(within, end)
+	at = bytes.IndexByte(within, terminator)
 	switch {
 	case at >= 0 && bytes.IndexByte(within[:at], 0) < 0:
 		return at, nil
 	case len(buf) > maxLine:
-		return -1, protocolError(reason)
+		return -1, protocolError(tooLongReason)
 	}
 	return -1, nil
 }
@@ -197,7 +199,15 @@ func tooManyArgsError(count int, lim Limits) *Error {
 // current argument, and total is the size of the request so far, including that argument.
 func tooLongError(length, total int, lim Limits) *Error {
 	if length > lim.MaxArgBytes {
-		return protocolError(fmt.Sprintf("argument of %d bytes, the limit is %d", length, lim.MaxArgBytes))
+		return argumentTooLongError(length, lim)
 	}
+	return requestTooLongError(total, lim)
+}
+
+func argumentTooLongError(length int, lim Limits) *Error {
+	return protocolError(fmt.Sprintf("argument of %d bytes, the limit is %d", length, lim.MaxArgBytes))
+}
+
+func requestTooLongError(total int, lim Limits) *Error {
 	return protocolError(fmt.Sprintf("request of at least %d bytes, max_command_bytes is %d", total, lim.MaxBytes))
 }

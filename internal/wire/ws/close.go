@@ -21,6 +21,10 @@ const (
 	CloseTryLater    = 1013
 )
 
+// closeBadGateway is the highest code that the IANA registry assigns for use in a frame, apart from
+// those of libraries and applications.
+const closeBadGateway = 1014
+
 // maxReason is the maximum length of a close reason in bytes. The code takes the other two bytes.
 const maxReason = maxControl - 2
 
@@ -94,7 +98,7 @@ func isSendable(code int) bool {
 	switch {
 	case CloseNormal <= code && code <= CloseUnsupported:
 		return true
-	case CloseInvalidData <= code && code <= 1014:
+	case CloseInvalidData <= code && code <= closeBadGateway:
 		return true
 	}
 	return 3000 <= code && code < 5000 // These codes belong to libraries and applications.

@@ -46,8 +46,9 @@ func Accept(r *http.Request, subprotocol string) (reply []byte, deflate bool, er
 func AcceptKey(key string) string { return string(appendAcceptKey(nil, key)) }
 
 func appendAcceptKey(dst []byte, key string) []byte {
+	const guid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11" // fixed by RFC 6455
 	text := append(make([]byte, 0, sha1.BlockSize), key...)
-	sum := sha1.Sum(append(text, "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"...))
+	sum := sha1.Sum(append(text, guid...))
 	return base64.StdEncoding.AppendEncode(dst, sum[:])
 }
 

@@ -20,7 +20,8 @@ type header struct {
 }
 
 // parseHeader parses the frame header at the start of buf. It returns an error as soon as the
-// available bytes show that the header is invalid, even if the header is incomplete.
+// available bytes show that the header is invalid, even if the header is incomplete. The
+// parameters "part" and "deflate" are those of Next.
 func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header, err error) {
 	if len(buf) < 2 {
 		return h, nil
@@ -92,8 +93,9 @@ func (h *header) checkFragmentation(part *Assembly, length byte) error {
 	return nil
 }
 
-// parseLength parses the payload length. It returns the offset after the length field, or 0 if the
-// field is incomplete.
+// parseLength sets h.length. It returns the offset after the length field, or 0 if the length
+// field is incomplete. The second byte of the frame has either the length itself, or says that the
+// length follows in 2 or 8 bytes. A length must use the shortest form that can hold it.
 func (h *header) parseLength(buf []byte) (at int, err error) {
 	switch short := buf[1] & lengthBits; short {
 	case length16:

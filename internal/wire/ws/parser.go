@@ -20,7 +20,10 @@ type Assembly struct {
 }
 
 // Size returns the approximate memory use of the fragments, in bytes.
-func (a *Assembly) Size() int { return cap(a.data) + 48 }
+func (a *Assembly) Size() int {
+	const overhead = 48 // an allowance for the Assembly itself
+	return cap(a.data) + overhead
+}
 
 // Parser parses WebSocket messages. It holds only scratch buffers, so an event loop uses one Parser
 // for all its connections. The zero value rejects every message that is not empty.
@@ -92,7 +95,8 @@ func parseControl(op Op, payload []byte) (msg Message, err error) {
 func (p *Parser) finishMessage(op Op, compressed bool, data []byte) (msg Message, err error) {
 	if compressed {
 		data, err = p.inflater.inflate(data, p.MaxMessage)
-		// This replaces the error of inflate for an oversized message, whose start is left in out.
+		// For an oversized message, inflate returns an error without Start, and leaves the beginning
+		// of the message in p.inflater.out. So this check must come before that of err.
 		if p.KeepStart && len(p.inflater.out) > p.MaxMessage {
 			return Message{}, p.tooBigWithStart(p.inflater.out)
 		}
