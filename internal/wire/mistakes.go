@@ -126,9 +126,6 @@ func QueryMistakes(u *url.URL) (mistakes []Mistake) {
 	if own.path == "" {
 		return nil
 	}
-	if own.path == centrifugeSSEPath && u.RawQuery == "" {
-		return []Mistake{{Text: "the parameter cf_connect is missing; EventSource without a Centrifuge SDK needs /v1/sub/KEY"}}
-	}
 
 	accepted := make([]string, 0, 8) // A constant capacity keeps the list on the stack.
 	for pair := range strings.SplitSeq(u.RawQuery, "&") {
@@ -146,6 +143,12 @@ func QueryMistakes(u *url.URL) (mistakes []Mistake) {
 		if len(mistakes) == maxMistakes {
 			break
 		}
+	}
+
+	// A mistake from the loop already names cf_connect, or says why it is ignored.
+	lacksConnect := own.path == centrifugeSSEPath && !slices.Contains(accepted, "cf_connect")
+	if lacksConnect && len(mistakes) == 0 {
+		return []Mistake{{Text: "the parameter cf_connect is missing; EventSource without a Centrifuge SDK needs /v1/sub/KEY"}}
 	}
 	return mistakes
 }

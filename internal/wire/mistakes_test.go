@@ -77,6 +77,9 @@ func TestIgnoredParameterIsDescribed(t *testing.T) {
 		{"/connection/http_stream?token=t", "parameters: none", false},
 		{"/connection/websocket?format=xml", "neither json nor protobuf", false},
 		{"/connection/sse", "cf_connect is missing", false},
+		{"/connection/sse?channel=news", "cf_connect is missing", false},
+		{"/connection/sse?key=news", "/connection/sse takes", false},
+		{"/connection/sse?cf_connect=%", "not percent-encoded", false},
 	} {
 		u, _ := url.Parse(c.target)
 		got := wire.QueryMistakes(u)
