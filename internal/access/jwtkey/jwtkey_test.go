@@ -79,6 +79,7 @@ func TestParseReadsKeysInEveryForm(t *testing.T) {
 		"a wrong label":      {toPEM("RSA PUBLIC KEY", publicDER(r)), keys{r}},
 		"two certificates":   {toPEM("CERTIFICATE", selfSigned) + toPEM("CERTIFICATE", newCertificate("a", other, "a", other)), keys{ec, other}},
 		"a chain":            {toPEM("CERTIFICATE", newCertificate("a", ec, "ca", other)) + toPEM("CERTIFICATE", newCertificate("ca", other, "ca", other)), keys{ec}},
+		"a chain, one name":  {toPEM("CERTIFICATE", newCertificate("a", ec, "a", other)) + toPEM("CERTIFICATE", newCertificate("a", other, "a", other)), keys{ec}},
 		"DER":                {string(publicDER(r)), keys{r}},
 		"a DER certificate":  {string(selfSigned), keys{ec}},
 		"bare base64":        {std(publicDER(r)) + "\n", keys{r}},
@@ -102,6 +103,15 @@ func TestParseReadsKeysInEveryForm(t *testing.T) {
 		if len(set.Risks)+len(set.Skipped) > 0 {
 			t.Errorf("%s: risks %q, skipped %q, want none", name, set.Risks, set.Skipped)
 		}
+	}
+}
+
+func TestEmptyJWKSetWithdrawsAllKeys(t *testing.T) {
+	t.Parallel()
+	const empty = `{"keys":[]}`
+	for _, content := range []string{empty, base64.StdEncoding.EncodeToString([]byte(empty))} {
+		set, err := jwtkey.Parse([]byte(content))
+		wantKeys(t, content, set, err)
 	}
 }
 
