@@ -369,8 +369,8 @@ func (k *idClock) requestRenewal() {
 // alignID rounds id down to a multiple of message.IDStep.
 func alignID(id int64) int64 { return id &^ (message.IDStep - 1) }
 
-// run raises the ID limit (the highest ID that the node may assign) whenever requestRenewal asks
-// for it, until ctx ends. It then also saves the bound for chosen IDs.
+// run raises the ID limit whenever requestRenewal asks for it, until ctx ends. After each attempt,
+// it also saves the bound for chosen IDs.
 //
 // run also has a daily task. A shared store records which node owns each key, but forgets the
 // record after a week. So once a day, run sets the notClaimed bit in all channels, which makes this

@@ -82,7 +82,7 @@ func (g ChargedGroups) AutoClaim(ctx context.Context, c message.PendingClaim, fr
 const entriesPerPart = 64
 
 // ChargeRead charges the consumer and the pending entries of a read that has delivered the given
-// messages. It is for reads that do not pass through ChargedGroups, such as batches.
+// messages. Reads that do not pass through ChargedGroups, such as batches, must call it themselves.
 func (l *Limiter) ChargeRead(owner Owner, r *message.GroupRead, delivered []message.Message) {
 	if len(delivered) == 0 {
 		return
