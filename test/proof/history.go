@@ -81,23 +81,30 @@ func (r *run) callAdmin(req *http.Request, out any) error { return r.callAdminWi
 
 // callAdminWith is like callAdmin, but uses the given client.
 func (r *run) callAdminWith(client *http.Client, req *http.Request, out any) error {
+	body, err := r.fetch(client, req)
+	if err != nil || out == nil {
+		return err
+	}
+	return json.Unmarshal(body, out)
+}
+
+// fetch sends a request with the API key, and returns the body of the response. A status other than
+// 200 is an error.
+func (r *run) fetch(client *http.Client, req *http.Request) ([]byte, error) {
 	r.authorize(req)
 	resp, err := client.Do(req)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s %.200s", resp.Status, body)
+		return nil, fmt.Errorf("%s %.200s", resp.Status, body)
 	}
-	if out == nil {
-		return nil
-	}
-	return json.Unmarshal(body, out)
+	return body, nil
 }
 
 // authorize adds the API key to a request that has no other credential.

@@ -3,29 +3,22 @@ package proof
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 
 	"gopush/internal/testkit/server"
 )
 
-// getOps returns the body of a path of a node's ops listener. A status other than 200 is an error.
+// getOps returns the body of a path of a node's ops listener.
 func (r *run) getOps(ctx context.Context, n *Node, path string) (string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Ops+path, nil)
 	if err != nil {
 		return "", err
 	}
-	r.authorize(req)
-	resp, err := r.http.Do(req)
+	body, err := r.fetch(r.http, req)
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("get %s of %s: %w", path, n.Name, err)
 	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s of %s answers %s: %s", path, n.Name, resp.Status, body)
-	}
-	return string(body), err
+	return string(body), nil
 }
 
 // checkLeaks returns an error if a node has leaked a goroutine since its last start.
@@ -33,7 +26,7 @@ func (r *run) checkLeaks(ctx context.Context) error {
 	for _, n := range r.cfg.Topology.Nodes {
 		profile, err := r.getOps(ctx, n, server.LeakProfile)
 		if err != nil {
-			return fmt.Errorf("get the leaked goroutines of %s: %w", n.Name, err)
+			return err
 		}
 		if err := server.CheckLeaks(profile); err != nil {
 			return fmt.Errorf("%s: %w", n.Name, err)
