@@ -1,13 +1,13 @@
 # The tests and the checks. The Makefile includes this file.
 
 .PHONY: check test-all check-release race check-packages runner deps deps-ci guest-deps
-.PHONY: test test-ci test-core test-servers test-alone test-race test-faults test-tools test-portable
+.PHONY: test test-ci test-core test-servers test-crowds test-alone test-race test-faults test-tools test-portable
 .PHONY: race-all race-shortened redis-next fuzz mutate soak proof
 
 # A check is a series of steps, which the runner makes one after another, with the name of the check
 # in CHECK. STEPS=... selects steps, and PKG=... selects packages.
 CHECK     :=
-ALL_STEPS := test stage-deps test-faults test-tools test-servers test-alone test-race
+ALL_STEPS := test stage-deps test-faults test-tools test-servers test-crowds test-alone test-race
 
 check: ## Run what CI runs: the linters, all quick tests, and the tests of test/runner/ci.txt (needs root on Debian 12)
 check: STEPS := lint test stage-deps-ci test-ci test-core
@@ -38,7 +38,8 @@ MAKE_STEP = $(MAKE) --no-print-directory
 
 # Most tests wait for their servers most of the time. So one more package than cores runs at once,
 # and each package runs ATONCE tests at once.
-PACKAGES ?= $(shell expr 1 + $$(getconf _NPROCESSORS_ONLN))
+CORES    ?= $(shell getconf _NPROCESSORS_ONLN)
+PACKAGES ?= $(shell expr 1 + $(CORES))
 ATONCE   ?= 4
 
 # STAGE runs a command under a name, and reports its time; see "go doc ./test/runner". The checks
@@ -49,7 +50,7 @@ GOTEST  = $(GO) test -json -count=1 -vet=off -timeout $(PACKAGE_TIMEOUT) -p $(PA
 # The checks reuse linked binaries whose input has not changed; see tools/linkcache.sh. Code that
 # only tests use compiles in less than half the time without inlining and debug information.
 export LINKCACHE := $(call go-env,GOCACHE)-gopush
-LATER_STEPS := test-ci test-core test-servers test-alone test-race test-faults test-tools race-all race-shortened
+LATER_STEPS := test-ci test-core test-servers test-crowds test-alone test-race test-faults test-tools race-all race-shortened
 lint test stage-deps stage-deps-ci $(LATER_STEPS): export GOFLAGS := '-toolexec=sh "$(CURDIR)/tools/linkcache.sh"' $(GOFLAGS) \
 	$(foreach code,gopush/test gopush/internal/testkit github.com/redis/go-redis,'-gcflags=$(code)/...=-l -dwarf=false')
 
@@ -88,8 +89,8 @@ stage-%:
 
 TEST_BINARY := bin/test/default/gopush
 
-test test-ci test-servers test-alone test-tools: export TEST_BUILT_BINARY := $(CURDIR)/$(TEST_BINARY)
-test test-ci test-servers test-alone test-tools: $(TEST_BINARY)
+test test-ci test-servers test-crowds test-alone test-tools: export TEST_BUILT_BINARY := $(CURDIR)/$(TEST_BINARY)
+test test-ci test-servers test-crowds test-alone test-tools: $(TEST_BINARY)
 
 $(TEST_BINARY): runner
 	@echo 'Building gopush for the tests. That takes a few minutes if Go has never compiled it.'
@@ -119,8 +120,12 @@ test-ci:
 test-core:
 	@CGO_ENABLED=1 TESTENV=quick $(LATER) -packages core -details bin/race-details.txt 'race detector on the core' $(GOTEST) $(RACE)
 
+# These packages keep the cores busy with their nodes, so a further one would only delay the others.
 test-servers:
-	@$(LATER) -packages servers 'tests with servers' $(GOTEST)
+	@$(LATER) -packages servers 'tests with servers' $(GOTEST) -p $(CORES)
+
+test-crowds:
+	@$(LATER) -packages crowds 'tests with crowds' $(GOTEST) -p 1 -parallel 2
 
 test-alone:
 	@$(LATER) -packages alone 'conformance of streams' $(GOTEST)

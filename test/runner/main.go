@@ -12,7 +12,7 @@
 // failed.
 //
 // The file packages.go says which packages each stage tests, and in which order. The file ci.txt
-// lists the tests with servers that CI runs.
+// lists the tests with servers that CI runs, and crowds.txt those that run apart from the others.
 package main
 
 import (

@@ -112,8 +112,10 @@ func listMatches(goCommand, pattern string) (all folders, err error) {
 
 // These values of the flag -packages do more than to select packages.
 const (
-	quickSet = "quick" // The report of "make test" counts the other packages.
-	ciSet    = "ci"    // Only the tests of ci.txt run.
+	quickSet   = "quick"   // The report of "make test" counts the other packages.
+	ciSet      = "ci"      // Only the tests of ci.txt run.
+	serversSet = "servers" // The tests of crowds.txt are left out.
+	crowdsSet  = "crowds"  // Only the tests of crowds.txt run.
 )
 
 // selectSet returns the packages that a value of the flag -packages stands for, in the order in
@@ -125,11 +127,13 @@ func (f folders) selectSet(name string) (folders, error) {
 	case "all":
 		return f.beginningWith(quickFirst), nil
 	case ciSet:
-		return f.only(foldersOf(ciTests())), nil
+		return f.only(foldersOf(testsOf(ciList))), nil
 	case "core":
 		return f.only(core), nil
-	case "servers":
+	case serversSet:
 		return f.only(slices.Concat(withServers, shortenedByRace, sequential)), nil
+	case crowdsSet:
+		return f.only(foldersOf(testsOf(crowdList))), nil
 	case "alone":
 		return f.only(alone), nil
 	case "race":

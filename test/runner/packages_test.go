@@ -1,6 +1,9 @@
 package main
 
 import (
+	"bytes"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -37,7 +40,7 @@ func TestListsNameExistingPackages(t *testing.T) {
 	t.Setenv("GOOS", "linux")
 	t.Setenv("GOFLAGS", "")
 	all := repositoryPackages(t)
-	for _, pattern := range slices.Concat(foldersOf(ciTests()), core, deferred, quickFirst, withServers, alone, sequential, shortenedByRace, raceFirst) {
+	for _, pattern := range slices.Concat(foldersOf(testsOf(ciList + crowdList)), core, deferred, quickFirst, withServers, alone, sequential, shortenedByRace, raceFirst) {
 		if len(all.only([]string{pattern})) == 0 {
 			t.Errorf("%s matches no package with tests", pattern)
 		}
@@ -49,6 +52,28 @@ func TestStagesCoverEveryPackage(t *testing.T) {
 	all := append(repositoryPackages(t), "test/new", "internal/new")
 	expectInSets(t, all, all, "all")
 	expectInSets(t, all, all, "servers", "alone", "race")
+}
+
+// A pattern of -skip applies to all packages, so a namesake of a listed test would run in no stage.
+func TestCrowdsHaveNoNamesakes(t *testing.T) {
+	crowds := testsOf(crowdList)
+	for _, folder := range repositoryPackages(t).only(withServers) {
+		files, err := filepath.Glob(folder + "/*_test.go")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range files {
+			source, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, crowd := range crowds {
+				if crowd.folder() != folder && bytes.Contains(source, []byte("func "+crowd.Name+"(")) {
+					t.Errorf("%s has a test with the name of %v", file, crowd)
+				}
+			}
+		}
+	}
 }
 
 func TestQuickSetHasTheCoreAndEveryProtocol(t *testing.T) {

@@ -9,12 +9,16 @@ import (
 	"strings"
 )
 
-//go:embed ci.txt
-var ciList string
+var (
+	//go:embed ci.txt
+	ciList string
+	//go:embed crowds.txt
+	crowdList string
+)
 
-// ciTests returns the tests and subtests of ci.txt, in order.
-func ciTests() (tests []test) {
-	for line := range strings.Lines(ciList) {
+// testsOf returns the tests and subtests of a list such as ci.txt, in order.
+func testsOf(list string) (tests []test) {
+	for line := range strings.Lines(list) {
 		fields := strings.Fields(line)
 		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
 			continue
@@ -36,7 +40,7 @@ func foldersOf(tests []test) (all folders) {
 	return all
 }
 
-// patternOf returns a pattern for "go test -run" that matches the given tests. Of a subtest, it
+// patternOf returns a pattern for -run or -skip that matches the given tests. Of a subtest, it
 // matches the parents but not the siblings.
 func patternOf(tests []test) string {
 	var alternatives []string
@@ -52,7 +56,7 @@ func patternOf(tests []test) string {
 func (r *report) checkHasRun(tests []test) (err error) {
 	for _, t := range tests {
 		if r.hasPassed[test{Package: t.Package}] && !r.hasPassed[t] {
-			err = errors.Join(err, fmt.Errorf("test/runner/ci.txt lists %v, which has not run", t))
+			err = errors.Join(err, fmt.Errorf("a list in test/runner names %v, which has not run", t))
 		}
 	}
 	return err

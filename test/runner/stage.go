@@ -93,7 +93,12 @@ func (s *stage) testPackages(r *report) (used usage, failed folders, err error) 
 	case quickSet:
 		r.deferred = all.without(selected)
 	case ciSet:
-		listed = ciTests()
+		listed = testsOf(ciList)
+		flags = []string{"-run", patternOf(listed)}
+	case serversSet:
+		flags = []string{"-skip", patternOf(testsOf(crowdList))}
+	case crowdsSet:
+		listed = testsOf(crowdList)
 		flags = []string{"-run", patternOf(listed)}
 	}
 

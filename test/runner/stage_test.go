@@ -46,6 +46,24 @@ func TestStageFailsIfAListedTestDoesNotRun(t *testing.T) {
 	}
 }
 
+func TestCrowdsRunOnlyInTheirOwnStage(t *testing.T) {
+	pattern := patternOf(testsOf(crowdList))
+	for set, flag := range map[string]string{serversSet: "-skip", crowdsSet: "-run"} {
+		s := stage{command: fakeGo(t, ""), packageSet: set, out: io.Discard}
+		writeFile(t, "list", "echo ./test/limits")
+		writeFile(t, "test", `echo "$@" >arguments`)
+
+		if err := s.run(); err != nil {
+			t.Fatal(err)
+		}
+
+		got, err := os.ReadFile("arguments")
+		if want := flag + " " + pattern; !strings.Contains(string(got), want) {
+			t.Errorf("the stage %s passes %s (%v), want %s", set, got, err, want)
+		}
+	}
+}
+
 func TestPatternMatchesOnlyTheListedSubtests(t *testing.T) {
 	got := patternOf([]test{{"a", "TestStores/redis"}, {"a", "TestLong"}})
 	if want := "^TestLong$|^TestStores$/^redis$"; got != want {
