@@ -88,6 +88,13 @@
 // acknowledged. The Pusher channels get their events from Pusher's signed API and from /v1/push,
 // and one channel is trimmed all the time.
 //
+// In every run of TestProof, further backends push with the Go SDK, which has the addresses of all
+// nodes. Twelve callers use one Publisher at the same moments, so that their pushes share requests.
+// Some leave the idempotency keys and the retries to the SDK, some bring their own idempotency
+// keys, and some turn the retries off. The outcome of a call is checked like that of any other
+// attempt, so a message must not be stored if the SDK reports a refusal. A run fails if no request
+// was shared. The Publisher has the test's HTTP client, which can reach the nodes of a lab.
+//
 // Two streams are written at any time, each by two producers that send every request to a random
 // node and repeat it until they get an answer. A producer also repeats old requests, and begins new
 // epochs, after which a request of its former epoch must be refused. Each stream is then closed,

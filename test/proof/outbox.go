@@ -21,7 +21,7 @@ const outboxName = "outbox"
 // newOutboxPusher returns a pusher that uses the outbox. It pushes only to keys whose messages are
 // never removed, because the checks of gap notices assume that an acknowledged message is stored.
 func (r *run) newOutboxPusher(number int) *pusher {
-	p := r.newPusher(number, &pushProtocol{name: outboxName, storedOnly: true, push: pushOutbox})
+	p := r.newPusher(number, &pushProtocol{name: outboxName, storedOnly: true, hidesRetries: true, push: pushOutbox})
 	keys := slices.DeleteFunc(slices.Clone(r.loadKeys()), func(k *keyLog) bool { return k.removesMessages })
 	p.nextKey = func() *keyLog { return randomKey(keys, p.rng) }
 	return p

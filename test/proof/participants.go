@@ -124,6 +124,9 @@ func (r *run) runPushers(ctx context.Context) {
 	for _, p := range r.newReplacingPushers() {
 		all.Go(func() { p.run(ctx) })
 	}
+	for _, p := range r.sdkPushers {
+		all.Go(func() { p.run(ctx) })
+	}
 	for i := 0; r.cfg.WakeUps && i < wakePushers; i++ {
 		all.Go(func() { r.runConversations(ctx, i) })
 	}

@@ -25,6 +25,8 @@ type Config struct {
 	WakeUps bool
 	// Pusher adds a Pusher app with resume, and clients and pushers for its channels.
 	Pusher bool
+	// SDK adds backends whose concurrent pushes share requests in the Go SDK.
+	SDK bool
 	// Replaces adds pushers whose messages replace earlier ones. The faults must lose no data.
 	Replaces bool
 	// Edits adds pushers that edit messages. It needs Replaces.

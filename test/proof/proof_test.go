@@ -143,6 +143,7 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	}
 	cfg.Duration = max(cfg.Duration, tc.minDuration)
 	cfg.WakeUps = cfg.WakeUps && isAtLeast(t, cfg.Topology, 3)
+	cfg.SDK = true
 	cfg.LosesData = tc.losesMessages || tc.restores
 	// Older nodes know neither Pusher nor streams.
 	if cfg.Access == nil && isAtLeast(t, cfg.Topology, 4) {
@@ -163,6 +164,9 @@ func (tc testCase) run(t *testing.T, seed uint64) {
 	}
 	if tc.losesMessages && report.Allowed[proof.Lost] == 0 {
 		t.Error("the checker found no lost message, although the faults lose messages")
+	}
+	if report.SharedRequests == 0 {
+		t.Error("the Go SDK has shared no request, so the run proves nothing about shared requests")
 	}
 	recordReport(t, report)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"gopush/client"
 	"gopush/internal/base/sleep"
 )
 
@@ -24,6 +25,8 @@ type pusher struct {
 	http     *http.Client
 	conns    map[*Node]*clientConn // open connections, for the Redis protocol
 	database *pgx.Conn             // the connection for the outbox, or nil
+	// publisher is nil unless the pusher uses the Go SDK, which chooses the nodes itself.
+	publisher *client.Publisher
 	// a sample of the acknowledged pushes that have an idempotency key
 	repeatable []*push
 
@@ -31,6 +34,8 @@ type pusher struct {
 	nextKey       func() *keyLog // chooses the key of the next push.
 	maxRepeatable int            // maximum length of the field repeatable
 	maxInterval   time.Duration  // the longest pause between two pushes.
+	// nextPause chooses the pause after a push. By default, it is a random time up to maxInterval.
+	nextPause func() time.Duration
 }
 
 // pushProtocol is a protocol with which pushers push.
@@ -45,6 +50,8 @@ type pushProtocol struct {
 	// sendsOnce means that a push is not repeated after an unknown outcome, so that a payload
 	// identifies one message.
 	sendsOnce bool
+	// hidesRetries means that an attempt may consist of several, whose outcomes are not recorded.
+	hidesRetries bool
 	// push makes one attempt and returns the message ID, or 0 if the protocol does not return IDs.
 	// A refusedError, unsentError or unexpectedError means that nothing was stored. After other
 	// errors, the outcome is unknown.
@@ -81,6 +88,7 @@ func (r *run) newPusher(number int, protocol *pushProtocol) *pusher {
 		}},
 	}
 	p.nextKey = func() *keyLog { return randomKey(r.loadKeys(), p.rng) }
+	p.nextPause = func() time.Duration { return randomDuration(p.rng, p.maxInterval) }
 	return p
 }
 
@@ -94,7 +102,7 @@ func (p *pusher) run(ctx context.Context) {
 		if p.rng.IntN(6) == 0 && len(p.repeatable) > 0 {
 			p.repeat(ctx, p.repeatable[p.rng.IntN(len(p.repeatable))])
 		}
-		sleep.For(ctx, randomDuration(p.rng, p.maxInterval))
+		sleep.For(ctx, p.nextPause())
 	}
 }
 
@@ -215,7 +223,11 @@ func (p *pusher) send(ctx context.Context, m *push) (id int64, err error) {
 	defer cancel()
 	id, err = p.protocol.push(ctx, p, n, m.key, m)
 	if errors.As(err, new(unexpectedError)) {
-		p.r.ledger.addFinding(Refused, "push %d to %q by %s at %s: %v", m.number, m.key.name, p.protocol.name, n.Name, err)
+		sender := p.protocol.name
+		if p.publisher == nil {
+			sender += " at " + n.Name
+		}
+		p.r.ledger.addFinding(Refused, "push %d to %q by %s: %v", m.number, m.key.name, sender, err)
 	}
 	return id, err
 }

@@ -79,6 +79,9 @@ type Report struct {
 	refusedWith map[string]int
 	// pushes with an attempt whose outcome is unknown, by push protocol
 	Unknown map[string]int `json:"unknown,omitempty"`
+	// SharedRequests counts the requests in which the Go SDK sent several concurrent pushes, and
+	// to which a node responded with their results.
+	SharedRequests int `json:"shared_requests,omitempty"`
 	// the most changes of one node's ring during one fault, by kind of fault
 	RingChanges map[string]int `json:"ring_changes,omitempty"`
 	// subscribed connections, by subscriber protocol
@@ -142,6 +145,7 @@ func (r *Report) String() string {
 	line("  during", r.RefusedDuring)
 	line("  with", r.refusedWith)
 	line("unknown", r.Unknown)
+	fmt.Fprintf(&b, "  %-13s %7d  requests of the Go SDK\n", "shared", r.SharedRequests)
 	if len(r.RingChanges) > 0 {
 		line("ring changes", r.RingChanges)
 	}

@@ -26,6 +26,9 @@ type run struct {
 
 	quietKeys []quietKey
 
+	sdkPushers     []*pusher    // empty without cfg.SDK
+	sharedRequests atomic.Int64 // see Report.SharedRequests
+
 	// randomSubscribers is the number of subscribers at the start of the list that connect and
 	// disconnect at random. Scenarios and quiet keys control the remaining subscribers.
 	randomSubscribers int
@@ -69,6 +72,11 @@ func (r *run) run(ctx context.Context) (report *Report, err error) {
 		}
 	}
 	r.addSubscribers()
+	if r.cfg.SDK {
+		if r.sdkPushers, err = r.newSDKPushers(); err != nil {
+			return nil, err
+		}
+	}
 	if r.cfg.Access != nil {
 		r.access = newAccessLoad(r)
 		defer r.access.backend.server.Close()

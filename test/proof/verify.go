@@ -49,6 +49,7 @@ func (r *run) verify(histories [][]storedMessage, loadEnded time.Duration) *Repo
 
 // addCounts adds the numbers of faults, pushes and subscriber events to the report.
 func (r *run) addCounts(report *Report) {
+	report.SharedRequests = int(r.sharedRequests.Load())
 	for _, f := range r.ledger.faults {
 		report.Faults[f.kind]++
 	}
@@ -149,15 +150,15 @@ func (c *keyChecker) observeDeliveries(sub *subscriber) {
 // the store lost it. It assumes so if all of these hold:
 //
 //   - Only clients that read directly from the store have seen the message.
-//   - An attempt to push the message had an unknown outcome. The attempts for a message from the
-//     outbox are made by a node, so their outcomes are not recorded.
+//   - An attempt to push the message had an unknown outcome. That is also possible if a node
+//     retries a message from the outbox, or if the Go SDK retries a push.
 //   - The push was not acknowledged with this message ID.
 func (c *keyChecker) hasVanished(e event) bool {
 	if c.r.cfg.Topology.VanishReason == "" || c.observed[e.id] != nil || e.number < 0 {
 		return false
 	}
 	p := c.key.pushes[e.number]
-	return (p.unknownOutcomes > 0 || p.protocol.name == outboxName) && p.id != e.id
+	return (p.unknownOutcomes > 0 || p.protocol.hidesRetries) && p.id != e.id
 }
 
 // observe records an observation of the message with the given ID, and checks that it agrees with
