@@ -94,3 +94,35 @@ func (b *bucket) endLoad(key string) {
 		delete(b.loads, key)
 	}
 }
+
+// setLastStored records the argument "last" in c as the key's last stored ID. If the channel's
+// listeners have not yet received all messages up to that ID, it instead schedules a read of those
+// messages from the store. The caller holds the bucket's lock, and must wake the loaders.
+func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
+	switch {
+	case c.state.has(relayed):
+		r.setPosition(h, c, last)
+	case c.listeners() > 0 && last > c.highWater:
+		h.loader.requestSync(c)
+	}
+	if !c.state.has(needsSync) {
+		h.emitter.markLoaded(c, last)
+	}
+}
+
+// Resync tells the hub that another node may have stored messages for key. The hub reads the store
+// now if the channel is in use, and otherwise before its next use.
+func (h *Hub) Resync(key string) {
+	at := h.table.lock(key)
+	at.bucket.outdateLoad(key)
+	switch c := at.channel; {
+	case c == nil:
+	case c.isUnused():
+		at.reset()
+	default:
+		// A read in progress may have begun too early, so always request a new one.
+		h.loader.requestSync(c)
+	}
+	at.bucket.mu.Unlock()
+	h.loader.queue.wake()
+}
