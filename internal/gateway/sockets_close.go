@@ -14,16 +14,10 @@ import (
 // Waiting frees none of the memory that stalled clients hold, so the socketBudget closes them if
 // they leave too little for the others. This is case 3 of the rule in sender_limits.go.
 
-const (
-	// briefStall is the time after which a client whose program does not read counts as stalled. A
-	// silent client, which acknowledges nothing, gets maxStall instead. It may only have lost its
-	// signal, as in a tunnel, and would then miss the reset of its connection.
-	briefStall = time.Second
-
-	// orphanLifetime is about how long Linux keeps the output of a closed socket for a client that
-	// does not read.
-	orphanLifetime = 5 * time.Minute
-)
+// briefStall is the time after which a client whose program does not read counts as stalled. A
+// silent client, which acknowledges nothing, gets maxStall instead. It may only have lost its
+// signal, as in a tunnel, and would then miss the reset of its connection.
+const briefStall = time.Second
 
 // These errors tell operators which memory the stalled clients have filled.
 var (
@@ -141,45 +135,6 @@ func (sb *socketBudget) close(s busySocket, cause error) {
 			l.close(c, Memory)
 		}
 	})
-}
-
-// MayOrphan reports whether the kernel may keep the given bytes for a slow client after its socket
-// is closed. Such output can no longer be measured or freed, so it has an allowance of an eighth of
-// the limit in each orphanLifetime. If the result is false, the caller must reset the connection.
-func (sb *socketBudget) MayOrphan(bytes int) bool {
-	if bytes <= maxAbandoned {
-		return true
-	}
-	// The allowance is kept as a time: an eighth of the limit costs a whole orphanLifetime, and the
-	// debt shrinks as time passes.
-	cost := time.Duration(float64(orphanLifetime) * float64(bytes) / float64(sb.Limit()/8))
-	sb.mu.Lock()
-	defer sb.mu.Unlock()
-	used := max(time.Until(sb.orphansEnd), 0) + cost
-	if used > orphanLifetime {
-		return false
-	}
-	sb.orphansEnd = time.Now().Add(used)
-	return true
-}
-
-// abandon is called before the socket of c is closed. It does for net/http what sender.Abandon does
-// for a loop. The argument reports whether a limit is the reason for closing.
-func (c *httpConn) abandon(isEvicted bool) {
-	withDescriptor(c.socket, func(fd int32) {
-		p := poll.ProgressOf(fd)
-		isSlow := isEvicted || hasStoppedReading(p)
-		if isSlow && !c.g.sockets.MayOrphan(p.Unacknowledged) {
-			poll.DiscardAfter(fd, 0)
-		}
-	})
-}
-
-// evict closes the socket of c because of a limit, and reports whether it was open. net/http then
-// notices that, and calls Close.
-func (c *httpConn) evict() bool {
-	c.abandon(true)
-	return c.socket.Close() == nil
 }
 
 // CheckSockets returns the cause if stalled clients were closed in the last ten minutes.
