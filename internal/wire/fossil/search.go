@@ -12,6 +12,9 @@ const (
 	windowMargin  = 128 // how many bytes a window has before and after the expected place of a piece
 )
 
+// A span is the part [start:end] of a payload.
+type span struct{ start, end int }
+
 // search collects the matches of a target, in the order of their offsets in the target.
 type search struct {
 	base, target []byte
@@ -24,7 +27,7 @@ func findMatches(base, target []byte, isUntrusted bool) []match {
 	if isUntrusted || max(len(base), len(target)) > maxFullSearch {
 		s.searchPieces()
 	} else {
-		s.searchRange(0, len(target), 0, len(base))
+		s.searchIn(span{0, len(target)}, span{0, len(base)})
 	}
 	return s.matches
 }
@@ -33,22 +36,28 @@ func findMatches(base, target []byte, isUntrusted bool) []match {
 func (s *search) searchPieces() {
 	prefix := commonPrefix(s.base, s.target)
 	suffix := commonSuffix(s.base[prefix:], s.target[prefix:])
-	end := len(s.target) - suffix
+	middle := span{prefix, len(s.target) - suffix}
 
 	s.add(match{at: 0, from: 0, length: prefix})
 
 	// Insertions and deletions move the rest of a document, so the window follows the matches.
 	shift := 0 // from an offset in the target to the expected offset in the base
-	for at := prefix; at < end; at += pieceBytes {
-		from := min(max(at+shift-windowMargin, 0), len(s.base))
-		to := min(from+pieceBytes+2*windowMargin, len(s.base))
-		longest := s.searchRange(at, min(at+pieceBytes, end), from, to)
+	for at := middle.start; at < middle.end; at += pieceBytes {
+		piece := span{at, min(at+pieceBytes, middle.end)}
+		longest := s.searchIn(piece, s.windowAround(at+shift))
 		if longest.length > 0 {
 			shift = longest.from - longest.at
 		}
 	}
 
-	s.add(match{at: end, from: len(s.base) - suffix, length: suffix})
+	s.add(match{at: middle.end, from: len(s.base) - suffix, length: suffix})
+}
+
+// windowAround returns the part of the base in which to search for a piece that is expected at the
+// given offset.
+func (s *search) windowAround(expected int) span {
+	start := min(max(expected-windowMargin, 0), len(s.base))
+	return span{start, min(start+pieceBytes+2*windowMargin, len(s.base))}
 }
 
 // commonPrefix returns the number of bytes with which both a and b begin.
@@ -67,30 +76,43 @@ func commonSuffix(a, b []byte) (n int) {
 	return n
 }
 
-// searchRange adds the matches of target[at:end] in base[from:to], and returns the longest.
-func (s *search) searchRange(at, end, from, to int) (longest match) {
+// searchIn adds the matches of a piece of the target in a window of the base, and returns the longest.
+func (s *search) searchIn(piece, window span) (longest match) {
 	// Package fdelta returns only a patch, so the matches are read from its commands.
-	s.scratch = fdelta.AppendCreate(s.scratch[:0], s.base[from:to], s.target[at:end])
-	_, _, patch := cutNumber(s.scratch) // Skip the length of the target.
+	s.scratch = fdelta.AppendCreate(s.scratch[:0], s.base[window.start:window.end], s.target[piece.start:piece.end])
+	_, _, commands := cutNumber(s.scratch) // Skip the length of the piece.
 
-	for at < end {
-		length, command, rest := cutNumber(patch)
-		switch command {
-		case ':': // COUNT:BYTES is a literal.
-			patch = rest[length:]
-		default: // COUNT@OFFSET, is a match.
-			offset, _, afterOffset := cutNumber(rest)
-			patch = afterOffset
-
-			m := match{at: at, from: from + offset, length: length}
+	for at := piece.start; at < piece.end; {
+		var c command
+		c, commands = cutCommand(commands)
+		if c.isCopy {
+			m := match{at: at, from: window.start + c.offset, length: c.length}
 			s.add(m)
 			if m.length > longest.length {
 				longest = m
 			}
 		}
-		at += length
+		at += c.length
 	}
 	return longest
+}
+
+// A command of a patch produces the next bytes of the target. It either contains these bytes
+// (COUNT:BYTES), or copies them from the base (COUNT@OFFSET,).
+type command struct {
+	length int
+	isCopy bool
+	offset int // in the base
+}
+
+// cutCommand returns the first of some well-formed commands, and the rest.
+func cutCommand(commands []byte) (c command, rest []byte) {
+	length, sign, rest := cutNumber(commands)
+	if sign == ':' {
+		return command{length: length}, rest[length:]
+	}
+	offset, _, rest := cutNumber(rest)
+	return command{length: length, isCopy: true, offset: offset}, rest
 }
 
 // add adds m, and merges it with the previous match if it continues that match.

@@ -18,9 +18,9 @@ func parseInline(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 		if len(line) == 0 {
 			return out, end + 1, nil
 		}
-		arg, size := parseWord(line)
+		arg, rest, ok := cutWord(line)
 		switch {
-		case size == 0:
+		case !ok:
 			return out, 0, protocolError("unbalanced quotes in request")
 		case len(out) == lim.MaxArgs:
 			return out, 0, tooManyArgsError(len(out)+1, lim)
@@ -28,55 +28,48 @@ func parseInline(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 			return out, 0, argumentTooLongError(len(arg), lim)
 		}
 		out = append(out, arg)
-		line = line[size:]
+		line = rest
 	}
 }
 
-// parseWord parses the first word of line like sdssplitargs in Redis. A word without quotes aliases
-// line. size is 0 if a quote is not closed, or if the word continues after the closing quote.
-func parseWord(line []byte) (arg []byte, size int) {
+// cutWord parses the first word of line like sdssplitargs in Redis. A word may end in a quoted part,
+// so ab"c d" is the word `abc d`. A word without quotes aliases line. The result ok is false if a
+// quote is not closed, or if the word continues after the closing quote.
+func cutWord(line []byte) (word, rest []byte, ok bool) {
 	for at, c := range line {
 		switch c {
 		case ' ', '\n', '\r', '\t':
-			return line[:at:at], at
+			return line[:at:at], line[at:], true
 		case '"', '\'':
-			// The limited capacity makes parseQuoted append to a copy, so line stays unchanged.
-			return parseQuoted(line[:at:at], line, at+1)
+			// The limited capacity makes cutQuoted append to a copy, so line stays unchanged.
+			return cutQuoted(line[:at:at], line[at+1:], c)
 		}
 	}
-	return line[:len(line):len(line)], len(line)
+	return line[:len(line):len(line)], nil, true
 }
 
-// parseQuoted parses the quoted part of a word, which begins at line[at], and appends it to arg,
-// the part before the opening quote. In single quotes, the only escape is \'.
-func parseQuoted(arg, line []byte, at int) ([]byte, int) {
-	quote := line[at-1]
-	for at < len(line) {
-		c, size := line[at], 1
+// cutQuoted is like cutWord for the text after an opening quote. It appends the quoted bytes to
+// "start", the part of the word before that quote. In single quotes, the only escape is \'.
+func cutQuoted(start, text []byte, quote byte) (word, rest []byte, ok bool) {
+	word = start
+	for len(text) > 0 {
+		c, size := text[0], 1
 		if c == quote {
-			return arg, endAfterQuote(line, at+1)
+			rest = text[1:]
+			return word, rest, len(rest) == 0 || isSpace(rest[0])
 		}
 
-		mayEscape := c == '\\' && at+1 < len(line)
+		mayEscape := c == '\\' && len(text) > 1
 		switch {
 		case mayEscape && quote == '"':
-			c, size = parseEscape(line[at+1:])
-		case mayEscape && line[at+1] == '\'':
+			c, size = parseEscape(text[1:])
+		case mayEscape && text[1] == '\'':
 			c, size = '\'', 2
 		}
-		arg = append(arg, c)
-		at += size
+		word = append(word, c)
+		text = text[size:]
 	}
-	return nil, 0
-}
-
-// endAfterQuote checks that a word ends after its closing quote. The parameter "end" is the offset
-// after that quote. endAfterQuote returns that offset, or 0 if the word continues.
-func endAfterQuote(line []byte, end int) int {
-	if end < len(line) && !isSpace(line[end]) {
-		return 0
-	}
-	return end
+	return nil, nil, false
 }
 
 // parseEscape decodes an escape sequence. text is the input after the backslash, and size is the

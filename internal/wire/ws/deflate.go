@@ -61,8 +61,8 @@ type inflater struct {
 	out    []byte
 }
 
-// inflate decompresses data. The result is valid until the next call. It never inflates more than
-// limit+1 bytes. If the message is too big, these bytes remain in f.out.
+// inflate decompresses data. The result is valid until the next call. If the message has more than
+// limit bytes, the result has only its first limit+1 bytes, and the rest of data is not checked.
 func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 	f.reset(data)
 	err := f.readAll(limit)
@@ -73,7 +73,7 @@ func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 	hasExcess := len(unread) > 0 && string(unread) != "\x00"
 	switch {
 	case len(f.out) > limit:
-		return nil, tooBigError(limit)
+		return f.out, nil
 	case err != nil:
 		return nil, &CloseError{Code: CloseInvalidData, Reason: "message is not deflated data"}
 	case hasExcess:

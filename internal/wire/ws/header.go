@@ -6,6 +6,9 @@ import (
 )
 
 // header is a parsed frame header. See RFC 6455 section 5.2.
+//
+//	first byte     second byte      0, 2 or 8 bytes   0 or 4 bytes
+//	FIN RSV op     MASK length      longer length     masking key
 type header struct {
 	fin        bool
 	compressed bool // the bit RSV1 is set
@@ -13,10 +16,11 @@ type header struct {
 	masked     bool
 	mask       [maskBytes]byte
 	length     int // payload length in bytes
-	// tooBig means that the message exceeds Parser.MaxMessage. The field length then covers only
-	// the bytes up to that limit.
-	tooBig bool
-	size   int // header length in bytes; 0 while the header is incomplete
+	size       int // header length in bytes; 0 while the header is incomplete
+
+	// isCutOff means that the message exceeds Parser.MaxMessage, and that Parser.KeepStart is set. The
+	// field length then covers only the bytes up to that limit.
+	isCutOff bool
 }
 
 // parseHeader parses the frame header at the start of buf. It returns an error as soon as the
@@ -37,22 +41,29 @@ func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header
 	if err := h.checkFragmentation(part, buf[1]&lengthBits); err != nil {
 		return h, err
 	}
-	at, err := h.parseLength(buf)
-	if at == 0 || err != nil {
+
+	length, lengthEnd, err := parseLength(buf)
+	if lengthEnd == 0 {
 		return h, err
 	}
-
-	// A control frame is no part of the message whose fragments surround it.
 	room := p.MaxMessage - part.received()
-	if !h.op.isControl() && h.length > room {
-		if !p.KeepStart {
-			return h, tooBigError(p.MaxMessage)
-		}
-		h.tooBig = true
+	switch {
+	case length <= room, h.op.isControl(): // A control frame is no part of a message.
+		h.length = length
+	case p.KeepStart:
 		h.length = max(room, 0)
+		h.isCutOff = true
+	default:
+		return h, tooBigError(p.MaxMessage)
 	}
 
-	h.parseMask(buf, at)
+	switch {
+	case !h.masked:
+		h.size = lengthEnd
+	case len(buf) >= lengthEnd+maskBytes:
+		h.size = lengthEnd + maskBytes
+		copy(h.mask[:], buf[lengthEnd:])
+	}
 	return h, nil
 }
 
@@ -93,51 +104,35 @@ func (h *header) checkFragmentation(part *Assembly, length byte) error {
 	return nil
 }
 
-// parseLength sets h.length. It returns the offset after the length field, or 0 if the length
-// field is incomplete. The second byte of the frame has either the length itself, or says that the
-// length follows in 2 or 8 bytes. A length must use the shortest form that can hold it.
-func (h *header) parseLength(buf []byte) (at int, err error) {
+// parseLength returns the payload length of the frame in buf, and the offset after the length field.
+// That offset is 0 if the field is incomplete or invalid. A length must use the shortest form that
+// can hold it.
+func parseLength(buf []byte) (length, end int, err error) {
 	switch short := buf[1] & lengthBits; short {
 	case length16:
 		if len(buf) < 4 {
-			return 0, nil
+			return 0, 0, nil
 		}
-		h.length = int(binary.BigEndian.Uint16(buf[2:]))
-		if h.length < length16 {
-			return 0, protocolError("length %d in 2 bytes", h.length)
+		medium := binary.BigEndian.Uint16(buf[2:])
+		if medium < length16 {
+			return 0, 0, protocolError("length %d in 2 bytes", medium)
 		}
-		return 4, nil
+		return int(medium), 4, nil
+
 	case length64:
 		if len(buf) < 10 {
-			return 0, nil
+			return 0, 0, nil
 		}
-		return 10, h.setLength64(binary.BigEndian.Uint64(buf[2:]))
+		long := binary.BigEndian.Uint64(buf[2:])
+		if long <= 0xffff {
+			return 0, 0, protocolError("length %d in 8 bytes", long)
+		}
+		if long>>63 != 0 {
+			return 0, 0, protocolError("length with its top bit set")
+		}
+		return int(min(long, math.MaxInt)), 10, nil
+
 	default:
-		h.length = int(short)
-		return 2, nil
-	}
-}
-
-// setLength64 validates and stores a length from the 8-byte form of the length field.
-func (h *header) setLength64(length uint64) error {
-	switch {
-	case length <= 0xffff:
-		return protocolError("length %d in 8 bytes", length)
-	case length>>63 != 0:
-		return protocolError("length with its top bit set")
-	}
-	h.length = int(min(length, math.MaxInt))
-	return nil
-}
-
-// parseMask reads the masking key if the frame has one, and sets h.size once the header is
-// complete.
-func (h *header) parseMask(buf []byte, at int) {
-	switch {
-	case !h.masked:
-		h.size = at
-	case len(buf) >= at+maskBytes:
-		h.size = at + maskBytes
-		copy(h.mask[:], buf[at:])
+		return int(short), 2, nil
 	}
 }

@@ -25,6 +25,33 @@ func (a *Assembly) Size() int {
 	return cap(a.data) + overhead
 }
 
+// received returns the number of payload bytes received so far.
+func (a *Assembly) received() int {
+	if a == nil {
+		return 0
+	}
+	return len(a.data)
+}
+
+// add appends a fragment other than the final one. If the receiver is nil, add begins a new
+// message.
+func (a *Assembly) add(h header, payload []byte) *Assembly {
+	if a == nil {
+		a = &Assembly{op: h.op, compressed: h.compressed}
+	}
+	a.data = append(a.data, payload...)
+	return a
+}
+
+// finish returns the message whose final fragment is payload. If the receiver is nil, payload is
+// the whole message.
+func (a *Assembly) finish(h header, payload []byte) (op Op, compressed bool, data []byte) {
+	if a == nil {
+		return h.op, h.compressed, payload
+	}
+	return a.op, a.compressed, append(a.data, payload...)
+}
+
 // Parser parses WebSocket messages. It holds only scratch buffers, so an event loop uses one Parser
 // for all its connections. The zero value rejects every message that is not empty.
 type Parser struct {
@@ -61,16 +88,13 @@ func (p *Parser) Next(buf []byte, part *Assembly, deflate bool) (msg Message, n 
 	if h.masked {
 		applyMask(payload, h.mask)
 	}
+
 	switch {
 	case h.op.isControl():
-		next = part
 		msg, err = parseControl(h.op, payload)
-	case h.tooBig: // This happens only with KeepStart, and payload is cut off at the limit.
-		_, compressed, start := part.finish(h, payload)
-		if compressed {
-			start = p.inflater.inflateStart(start, p.MaxMessage)
-		}
-		err = p.tooBigWithStart(start)
+		next = part
+	case h.isCutOff:
+		err = p.cutOffError(part.finish(h, payload))
 	case h.fin:
 		msg, err = p.finishMessage(part.finish(h, payload))
 	default:
@@ -95,13 +119,11 @@ func parseControl(op Op, payload []byte) (msg Message, err error) {
 func (p *Parser) finishMessage(op Op, compressed bool, data []byte) (msg Message, err error) {
 	if compressed {
 		data, err = p.inflater.inflate(data, p.MaxMessage)
-		// For an oversized message, inflate returns an error without Start, and leaves the beginning
-		// of the message in p.inflater.out. So this check must come before that of err.
-		if p.KeepStart && len(p.inflater.out) > p.MaxMessage {
-			return Message{}, p.tooBigWithStart(p.inflater.out)
-		}
 		if err != nil {
 			return Message{}, err
+		}
+		if len(data) > p.MaxMessage {
+			return Message{}, p.tooBigWithStart(data)
 		}
 	}
 	if op == Text && !utf8.Valid(data) {
@@ -110,37 +132,19 @@ func (p *Parser) finishMessage(op Op, compressed bool, data []byte) (msg Message
 	return Message{Op: op, Payload: data}, nil
 }
 
-// tooBigWithStart returns the error for an oversized message, with the given beginning of the
-// message in CloseError.Start.
+// cutOffError returns the error for a message of which only the given data fits into MaxMessage.
+func (p *Parser) cutOffError(_ Op, compressed bool, data []byte) error {
+	if compressed {
+		data = p.inflater.inflateStart(data, p.MaxMessage)
+	}
+	return p.tooBigWithStart(data)
+}
+
+// tooBigWithStart returns the error for an oversized message that has the given beginning.
 func (p *Parser) tooBigWithStart(start []byte) error {
 	err := tooBigError(p.MaxMessage)
-	err.Start = start
+	if p.KeepStart {
+		err.Start = start
+	}
 	return err
-}
-
-// received returns the number of payload bytes received so far.
-func (a *Assembly) received() int {
-	if a == nil {
-		return 0
-	}
-	return len(a.data)
-}
-
-// add appends a fragment other than the final one. If the receiver is nil, add begins a new
-// message.
-func (a *Assembly) add(h header, payload []byte) *Assembly {
-	if a == nil {
-		a = &Assembly{op: h.op, compressed: h.compressed}
-	}
-	a.data = append(a.data, payload...)
-	return a
-}
-
-// finish returns the message whose final fragment is payload. If the receiver is nil, payload is
-// the whole message.
-func (a *Assembly) finish(h header, payload []byte) (op Op, compressed bool, data []byte) {
-	if a == nil {
-		return h.op, h.compressed, payload
-	}
-	return a.op, a.compressed, append(a.data, payload...)
 }
