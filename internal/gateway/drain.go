@@ -163,7 +163,7 @@ const firstPageWait = 5 * time.Second
 // is in progress. New messages wait behind that read, and the client may have no ID to resume from.
 func (p *pacer) postpones(c *conn) bool {
 	r := c.firstCatchUp()
-	return r != nil && (r.reading || r.skipsRead) && !r.started && time.Now().Before(p.patientUntil)
+	return r != nil && r.awaitsPage() && !r.started && time.Now().Before(p.patientUntil)
 }
 
 // neededRate returns the rate that is necessary to disconnect all subscribers by the deadline.

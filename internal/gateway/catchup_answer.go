@@ -1,0 +1,134 @@
+package gateway
+
+import (
+	"slices"
+
+	"gopush/internal/message"
+)
+
+// The answer to a Join with Check contains the first missed messages (catchup_firstpage.go). One
+// turn of the loop takes these steps:
+//
+//  1. StartAfterFirstPage starts a catch-up before the first page, and chooses the messages for the
+//     answer.
+//  2. The protocol encodes the answer (Protocol.Joined).
+//  3. SkipAnswered moves the catch-up past those messages, so that it sends only the others.
+
+// StartAfterFirstPage starts the catch-up of s, a new subscription of c whose first page has been
+// read. It sets j.HasGap, j.Missed and j.More for the answer.
+func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Join) {
+	start := chooseStart(l, s, j)
+	r := cu.startAt(l, c, s, start.position)
+	r.started = true // The first page counts as read.
+	r.since = j.first.since
+	r.covered = start.covered
+
+	missed, hasMore := cu.fitIntoAnswer(l, c, &j.first)
+	r.noteAnswer(&j.first, len(missed), hasMore)
+	if len(missed) > 0 {
+		j.first.answered = &missed[len(missed)-1]
+	}
+
+	j.HasGap = start.hasGap
+	j.Missed = withoutExcludedControls(l, c, missed)
+	j.More = hasMore
+}
+
+// A catchUpStart says where a catch-up begins whose first page has been read.
+type catchUpStart struct {
+	position int64 // see catchUp.position
+	hasGap   bool  // the answer reports a gap
+	covered  int64 // see catchUp.covered; 0 without a gap
+}
+
+// chooseStart returns the start of the catch-up for j, whose subscription s is new.
+func chooseStart(l *loop, s *subscription, j *Join) catchUpStart {
+	// The catch-up must not report the messages before the page as a gap if the answer does so, or if
+	// the client has only asked for whatever the store has (the ID 0).
+	wanted := j.After
+	if j.HasGap || j.After == 0 {
+		wanted = max(j.After, j.first.start)
+	}
+
+	// After an answer that reports a gap, the client application reloads its state. So it needs no
+	// further notice for the messages that were pushed before the answer.
+	lastPushed := max(s.seen, j.first.upto)
+
+	// After a loss, the store reports Page.Since as the key's last ID. That ID is valid, even if it is
+	// ahead of the clock.
+	isFromStore := wanted == j.first.since
+
+	switch {
+	case !isFromStore && isFutureID(l, s, wanted):
+		return catchUpStart{position: s.seen, hasGap: true, covered: lastPushed}
+	case j.HasGap:
+		return catchUpStart{position: wanted, hasGap: true, covered: lastPushed}
+	}
+	return catchUpStart{position: wanted}
+}
+
+// maxUnsentReplies is the amount of queued output above which an answer gets no missed messages. It
+// is not 0, because the engine "net" queues every reply, even if the client reads at once.
+const maxUnsentReplies = 4 << 10
+
+// fitIntoAnswer returns those messages of the page that c may get in the answer, and reports whether
+// it has missed more. The catch-up reads the others again later.
+func (cu *catchUps) fitIntoAnswer(l *loop, c *conn, page *firstPage) (missed []message.Message, hasMore bool) {
+	// The checks below look at the socket and the queue of c, which lack the output that is still
+	// in the loop's batch.
+	l.sender.FlushConn(l, c)
+
+	missed = page.messages[:cu.numSendable(l, c, page.messages)]
+	if len(missed) == 0 {
+		return missed, page.hasMore
+	}
+
+	hasRoom := c.out.unsentBytes() <= maxUnsentReplies && cu.MayUse(l, sizeOf(missed))
+	if !hasRoom {
+		return nil, true
+	}
+	return missed, page.hasMore || len(missed) < len(page.messages)
+}
+
+// noteAnswer records what is left for r to read after an answer with the given number of messages.
+func (r *catchUp) noteAnswer(page *firstPage, messages int, hasMore bool) {
+	r.isAnswered = !hasMore
+	// Once the answer has the whole backlog, a short read is worth trying again.
+	r.isLong = hasMore && page.isLong
+	// If the key is a cache, a resuming client gets only the newest missed message, and from then on
+	// every message. The catch-up must skip to the newest one only if the answer had no room for it.
+	lacksNewest := hasMore && messages == 0
+	r.newestOnly = r.newestOnly && lacksNewest
+}
+
+// withoutExcludedControls returns the messages without those control messages of streams that c does
+// not get. It does not change the slice.
+func withoutExcludedControls(l *loop, c *conn, messages []message.Message) []message.Message {
+	excluded := func(m message.Message) bool { return m.IsControl() && isExcluded(l, c, &m) }
+	if !slices.ContainsFunc(messages, excluded) {
+		return messages
+	}
+	return slices.DeleteFunc(slices.Clone(messages), excluded)
+}
+
+// SkipAnswered moves the subscriptions of c past the messages that the answer has dealt with.
+func (cu *catchUps) SkipAnswered(l *loop, c *conn, joins []Join) {
+	for j := range slices.Values(joins) {
+		last := j.first.answered
+		if last == nil {
+			continue
+		}
+		s := l.subs.ByName(c, subscriptionName{name: j.Key})
+		if s == nil {
+			continue
+		}
+
+		s.seen = last.ID
+		c.reportFlags |= gotMessages
+		if c.isPinged {
+			l.devices.Sent(l, c, s, last)
+		}
+		c.catchUpOf(s.ref).position = s.seen // The catch-up cannot have ended in the same turn.
+		l.g.Stats.Resent.Add(int64(len(j.Missed)))
+	}
+}

@@ -1,0 +1,193 @@
+package gateway
+
+import (
+	"gopush/internal/base/promise"
+	"gopush/internal/channel"
+	"gopush/internal/message"
+)
+
+// A pageMerger encodes one page of a catch-up, merged by ID with the buffered messages. A message
+// that is in both is sent once.
+//
+// It also places the gap notices. Each message names the previous stored message in Prev, so a
+// notice belongs before each message whose predecessor the client lacks. A message that has left the
+// store is not missing if it is still buffered. For example, with the IDs 1 to 6:
+//
+//	the client has   1
+//	the buffer has             3  4
+//	the page has                         6
+//	the output is        gap   3  4  gap 6
+type pageMerger struct {
+	l *loop
+	c *conn
+	s *subscription
+	r *catchUp
+
+	reached   int64 // the client has the stored messages up to this ID, or a notice for them
+	hasNotice bool  // the client has got a notice, and no stored message since
+
+	out       []byte
+	mustClose bool // there is a gap, and the protocol wants c closed for it
+}
+
+// appendPage appends the messages of page and the buffered messages before them, and moves the
+// catch-up past the page.
+func (pm *pageMerger) appendPage(page *channel.Page) {
+	r := pm.r
+	pm.reached = max(r.position, r.covered)
+
+	hasGap := r.startsWithGap(page)
+	if hasGap && !pm.canBufferLocateGap(page) {
+		pm.appendNotice(page.From)
+	}
+	if hasGap && len(page.Messages) == 0 {
+		// The store has none of the missed messages, and page.From is the ID of the last one.
+		pm.appendBufferedBelow(page.From+1, page.From)
+		if pm.needsNoticeFor(page.From) {
+			pm.appendNotice(page.From)
+		}
+	}
+
+	for i := range page.Messages {
+		m := &page.Messages[i]
+		r.skipReplaced(m)
+		pm.appendBufferedBelow(m.ID, m.ID)
+		pm.appendWithNotice(m, m.ID)
+		r.position = m.ID
+	}
+	r.finishPage(page)
+}
+
+// startsWithGap reports whether the store may lack messages that precede those of page.
+func (r *catchUp) startsWithGap(page *channel.Page) bool {
+	// The store knows a key's messages only after Page.Since. If that ID has passed the client's
+	// position between two pages, messages may have vanished without a trace.
+	hasSincePassed := r.since <= r.position && r.position < page.Since
+	hasExpired := r.started && !r.newestOnly && hasSincePassed
+
+	isGapReported := r.covered != 0 && page.From <= r.covered
+	hasNewGap := page.Gap && !isGapReported
+	return r.isFutureID || hasExpired || hasNewGap
+}
+
+// canBufferLocateGap reports whether the buffered messages can show where the gap before page lies,
+// or even that nothing is missing. If not, the notice must come before all messages.
+func (pm *pageMerger) canBufferLocateGap(page *channel.Page) bool {
+	// Prev does not reveal the messages that the store has lost, for example in a restore.
+	r := pm.r
+	if r.isFutureID || r.position < page.Since {
+		return false
+	}
+	// A message without a predecessor proves nothing, because the store may have lost the key.
+	if len(r.buffer.messages) == 0 || r.buffer.messages[0].Prev <= 0 {
+		return false
+	}
+
+	// The page must name a message that the client lacks, or Prev would cause no notice at all.
+	lastMissing := page.From
+	if len(page.Messages) > 0 {
+		lastMissing = page.Messages[0].Prev
+	}
+	return lastMissing > pm.reached
+}
+
+// skipReplaced corrects Prev in the buffered messages before "next", a message from the store.
+//
+// If message 5 has replaced message 2, the store skips 2, so that the Prev of 5 is 1. But a buffered,
+// unstored message 3 still names 2. The client never gets 2, and would take that for a gap.
+func (r *catchUp) skipReplaced(next *message.Message) {
+	highestValidPrev := max(next.Prev, r.position)
+	for i, m := range r.buffer.messages {
+		if m.ID >= next.ID {
+			break
+		}
+		if m.Prev > highestValidPrev {
+			corrected := *m // Buffered messages are shared.
+			corrected.Prev = next.Prev
+			r.buffer.messages[i] = &corrected
+		}
+		if m.Stored() {
+			highestValidPrev = max(highestValidPrev, m.ID)
+		}
+	}
+}
+
+// finishPage records that the messages of page have been appended.
+func (r *catchUp) finishPage(page *channel.Page) {
+	r.started = true
+	r.isFutureID = false
+	r.newestOnly = false
+	r.since = page.Since
+	if page.Last {
+		r.position = max(r.position, page.UpTo)
+	}
+}
+
+// appendBufferedBelow moves the buffered messages with IDs below the given one to the output. The
+// argument "first" is Gap.First for the notices among them.
+func (pm *pageMerger) appendBufferedBelow(id, first int64) {
+	for pm.r.buffer.hasBelow(id) {
+		pm.appendWithNotice(pm.r.buffer.takeOldest(), first)
+	}
+}
+
+// appendRestOfBuffer moves all buffered messages to the output. They follow the last page without a
+// gap.
+func (pm *pageMerger) appendRestOfBuffer() {
+	for _, m := range pm.r.buffer.messages {
+		pm.appendMessage(m)
+	}
+	pm.r.buffer.removeAll()
+}
+
+// appendWithNotice appends m, after a notice if the client lacks the predecessor of m. The argument
+// "first" is Gap.First for that notice.
+func (pm *pageMerger) appendWithNotice(m *message.Message, first int64) {
+	if pm.needsNoticeFor(m.Prev) {
+		pm.appendNotice(first)
+	}
+	pm.appendMessage(m)
+
+	if m.Stored() && m.ID > pm.reached {
+		pm.reached = m.ID
+		pm.hasNotice = false
+	}
+}
+
+// needsNoticeFor reports whether the client has got neither the stored message with the given ID
+// nor a notice for it.
+func (pm *pageMerger) needsNoticeFor(id int64) bool { return id > pm.reached && !pm.hasNotice }
+
+// appendNotice appends the protocol's gap notice, with the given Gap.First.
+func (pm *pageMerger) appendNotice(first int64) {
+	pm.hasNotice = true
+	if pm.mustClose || !promise.GapNotices.IsKept() { // See sendPage for IsKept.
+		return
+	}
+
+	l, c := pm.l, pm.c
+	gap := Gap{Key: l.subs.NameOf(pm.s.ref).name, First: first}
+	from := len(pm.out)
+	out, stays := l.protocolOf(c).Gap(Session{l, c}, pm.out, gap)
+	pm.out = l.encoder.Frame(c, out, from)
+	pm.mustClose = !stays
+}
+
+// appendMessage moves the subscription past m, and appends m unless the client has had it or is not
+// meant to get it.
+func (pm *pageMerger) appendMessage(m *message.Message) {
+	l, c, s := pm.l, pm.c, pm.s
+	if promise.NoDuplicates.IsKept() && m.ID <= s.seen {
+		return
+	}
+	s.seen = m.ID
+	if c.isPinged {
+		l.devices.Sent(l, c, s, m)
+	}
+
+	if isMeantFor(l, c, s, m) {
+		l.g.Stats.Resent.Add(1)
+		c.reportFlags |= gotMessages
+		pm.out = l.encoder.AppendFor(l, pm.out, c, s, m)
+	}
+}

@@ -1,0 +1,122 @@
+package gateway
+
+import (
+	"errors"
+
+	"gopush/internal/base/fair"
+	"gopush/internal/channel"
+)
+
+// A catch-up gets its next page in one of two ways. If the node knows that nothing is left to read,
+// skipRead gives it an empty last page. Otherwise readPage asks the store. Both lead to sendPage.
+
+// findEnd reports whether the node knows, without a read, that r has no stored message left to get.
+// If so, it also returns Page.Since for the empty last page.
+func (r *catchUp) findEnd(l *loop) (since int64, isAtEnd bool) {
+	// The answer to the subscription had all missed messages, and nothing was stored between reading
+	// them and subscribing.
+	if r.isAnswered && l.g.cfg.Keys.IsCurrent(r.key(l), r.position) {
+		return r.since, true
+	}
+
+	// Before an ordinary first page, the key's channel may show that the client has missed nothing.
+	if r.started || r.isFutureID || r.newestOnly {
+		return 0, false
+	}
+	page, isAtEnd := l.g.cfg.Keys.ResumeAtEnd(r.key(l), r.position)
+	return page.Since, isAtEnd
+}
+
+// skipRead gives r an empty last page. That step is queued, because the answer to the subscription
+// may not have been sent yet.
+func (cu *catchUps) skipRead(l *loop, c *conn, r *catchUp, since int64) {
+	r.waitsFor = forEmptyPage
+	r.isAnswered = false
+
+	id := c.id
+	var noAddress fair.Address // The step is so short that it needs no fair queuing.
+	l.jobs.QueueResult(noAddress, jobResult{effort: 1, apply: func(l *loop) {
+		if c := l.find(id); c != nil && c.firstCatchUp() == r {
+			l.catchUp.sendPage(l, c, r, channel.Page{Last: true, Since: since}, nil)
+		}
+	}})
+}
+
+// readPage starts reading the next page of r in the pool. It first tries a short read, which fetches
+// a small backlog at once and reserves less memory. If the backlog is too long for that, it reads
+// again in the ordinary way.
+func (cu *catchUps) readPage(l *loop, c *conn, r *catchUp) {
+	r.waitsFor = forRead
+	r.isAnswered = false
+	l.memory.Update(c)
+	// Make the reservation visible now, because other loops check the memory budget too.
+	l.memory.Ledger.Publish()
+
+	// Only the loop may use r, so the worker gets copies.
+	key, position, isFirst := r.key(l), r.position, !r.started
+	newestOnly, filter := r.newestOnly, l.views.FilterOf(c, r.ref)
+	short := l.g.cfg.Backlogs != nil && !r.isLong
+
+	var page channel.Page
+	var err error
+	read := func() (size int) {
+		if newestOnly {
+			page, err = l.g.pages.ReadNewest(key, position, filter, short)
+		} else {
+			page, err = l.g.pages.Read(key, position, isFirst, short)
+		}
+		return sizeOf(page.Messages)
+	}
+	cu.readInPool(l, c, l.g.pages.Reservation(short), read, func(c *conn, wasRead bool) {
+		switch {
+		case c.firstCatchUp() != r: // The subscription has ended during the read.
+		case !wasRead:
+			p := c.ensureRequestState()
+			p.why = ResumeFailed
+			l.requests.Schedule(c, p) // Do not close c immediately, because an answer may still be pending.
+		case errors.Is(err, channel.ErrNotShort):
+			r.isLong = true
+			cu.readPage(l, c, r)
+		default:
+			cu.sendPage(l, c, r, page, err)
+		}
+	})
+}
+
+// readInPool reads missed messages on behalf of c, in three steps:
+//
+//   - It waits until it can reserve memory for the read. The argument "reserved" is the size in
+//     bytes.
+//   - The worker pool runs the function "read", which returns the size of the messages that it
+//     keeps.
+//   - The loop calls the function "then", unless c has been closed. The argument "wasRead" of that
+//     function is false if the pool was too busy to run "read".
+func (cu *catchUps) readInPool(l *loop, c *conn, reserved int64, read func() (size int), then func(c *conn, wasRead bool)) {
+	g, id, from := l.g, c.id, l.peers.Address(l, c)
+	finish := func(size int, wasRead bool) {
+		g.admission.End(from)
+
+		// The messages keep their part of the reservation until the loop has taken them. The rest is
+		// released at once. The first argument of Release is the number of reads that have ended.
+		kept := min(int64(size), reserved)
+		g.replies.Release(1, reserved-kept)
+		take := func(l *loop) {
+			if kept > 0 {
+				g.replies.Release(0, kept)
+			}
+			if c := l.find(id); c != nil {
+				then(c, wasRead)
+			}
+		}
+
+		result := jobResult{apply: take, effort: effortPerResult + size/resultBytesPerEffort}
+		l.do(func(l *loop) { l.jobs.QueueResult(from, result) })
+	}
+
+	g.admission.Begin(from)
+	g.replies.Reserve(from, reserved, func() {
+		if !g.pool.RunFor(from, func() { finish(read(), true) }) {
+			finish(0, false)
+		}
+	})
+}
