@@ -18,7 +18,7 @@ type inquiry struct {
 	isAbsent map[string]bool // the names that no node is known to have; guarded by decider.mu
 
 	asked        int64  // when the nodes were asked, in Unix milliseconds
-	memberChange hold   // decider.memberChange at that time
+	memberChange hold   // memberWatch.change at that time
 	holds        []hold // includes memberChange
 	err          error  // why the inquiry confirms no departure, or nil
 }
@@ -42,7 +42,7 @@ func (d *decider) inquire(ctx context.Context, changes []change) *inquiry {
 	d.inquiries = append(d.inquiries, in)
 	d.mu.Unlock()
 
-	members, memberChange := d.observeMembers()
+	members, memberChange := d.members.observe()
 	isPresent, err := d.askAll(ctx, members, q)
 	if err != nil {
 		in.err = err
@@ -65,7 +65,7 @@ func (d *decider) inquire(ctx context.Context, changes []change) *inquiry {
 
 // endInquiry is called when the batch of an inquiry has been decided or has failed.
 func (d *decider) endInquiry(in *inquiry) {
-	_, memberChange := d.observeMembers()
+	_, memberChange := d.members.observe()
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
