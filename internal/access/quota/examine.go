@@ -2,44 +2,42 @@ package quota
 
 import (
 	"context"
-	"slices"
-	"sync"
 	"time"
 
 	"gopush/internal/base/parallel"
-	"gopush/internal/message"
 )
 
 const (
 	// writeDelay is how long an object may take to appear in the store after it was charged.
 	writeDelay = 30 * time.Second
-
-	// A look asks the store whether the object of a sample still exists. These are the longest times
-	// between two looks; see keeper.isDue.
-	maxPause    = 10 * time.Minute
-	urgentPause = 3 * time.Second // if the sample's owner is at the limit
-
-	// maxExamined limits the samples that are examined in one syncInterval. The others wait.
-	maxExamined = 64
-	// maxListedGroups limits the groups whose consumers are listed in one syncInterval, because a
-	// group may have thousands.
-	maxListedGroups = 4
 	// maxStoreCalls limits the samples that are examined concurrently.
 	maxStoreCalls = 4
 )
 
-// examine removes the samples that have expired. If it is time to check a sample again, examine
-// looks its object up in the store, and removes the sample if the object no longer exists.
+// examine removes the samples whose objects have expired, or are no longer in the store. It looks
+// up only the objects that are due.
 func (k *keeper) examine(ctx context.Context) error {
 	now := time.Now()
 	expired, due := k.selectDue(now)
-	planned, lists := k.planRound(ctx, due)
+	planned, source := k.planRound(ctx, due)
 
-	isGone := make([]bool, len(planned))
-	lookErr := parallel.Each(len(planned), maxStoreCalls, func(i int) error {
-		s := planned[i]
+	// A failed look does not keep the other samples from being removed.
+	gone, lookErr := findGone(ctx, source, planned, now)
+	if err := k.remove(ctx, append(expired, gone...)); err != nil {
+		return err
+	}
+	return lookErr
+}
+
+// findGone looks up the objects of the samples in the store, and returns the samples whose objects
+// no longer exist. It records in each sample what it has found. The result is valid even after an
+// error.
+func findGone(ctx context.Context, source Store, samples []*sample, now time.Time) (gone []*sample, err error) {
+	isGone := make([]bool, len(samples))
+	err = parallel.Each(len(samples), maxStoreCalls, func(i int) error {
+		s := samples[i]
 		s.examined = now // Even after an error, so that a damaged key does not block the others.
-		found, err := s.Place.lookUp(ctx, lists)
+		found, err := s.Place.lookUp(ctx, source)
 		if err != nil {
 			return err
 		}
@@ -48,14 +46,16 @@ func (k *keeper) examine(ctx context.Context) error {
 		return nil
 	})
 
-	// A failed look does not keep the other samples from being removed.
-	ended := expired
-	for i, s := range planned {
+	for i, s := range samples {
 		if isGone[i] {
-			ended = append(ended, s)
+			gone = append(gone, s)
 		}
 	}
+	return gone, err
+}
 
+// remove deletes samples from the store, and then from the ledger.
+func (k *keeper) remove(ctx context.Context, ended []*sample) error {
 	if err := deleteSamples(ctx, k.store, ended); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (k *keeper) examine(ctx context.Context) error {
 			delete(samples, s.id)
 		}
 	})
-	return lookErr
+	return nil
 }
 
 // note records what a look at the store has found out about the object of s.
@@ -83,87 +83,4 @@ func (s *sample) mayStillArrive(now time.Time) bool {
 	// Pending entries are charged after their write, so they were stored even if no look saw them.
 	wasStored := s.isSeen || s.Place.Form == formPending
 	return !wasStored && now.Sub(s.created) < writeDelay
-}
-
-// selectDue returns the samples that have expired, and those that are due to be examined. Those that
-// have waited longest come first.
-func (k *keeper) selectDue(now time.Time) (expired, due []*sample) {
-	for _, s := range k.ledger.list() {
-		hasExpired := !s.Place.Expires.IsZero() && !now.Before(s.Place.Expires)
-		if hasExpired {
-			expired = append(expired, s)
-		} else if k.isDue(s, now) {
-			due = append(due, s)
-		}
-	}
-	slices.SortFunc(due, func(a, b *sample) int { return a.examined.Compare(b.examined) })
-	return expired, due
-}
-
-// isDue reports whether it is time to look for the object of s.
-//
-//	Sample                         Due
-//	formTimed                      never, because it cannot be looked up
-//	never examined, a message      after syncInterval
-//	never examined, another form   immediately
-//	examined                       when its age has doubled, but at least once in maxPause
-//	examined, owner at the limit   also once in urgentPause
-func (k *keeper) isDue(s *sample, now time.Time) bool {
-	if s.Place.Form == formTimed {
-		return false
-	}
-
-	if s.examined.IsZero() {
-		// The first look takes the key's last ID for that of the message (see place.lookUpMessage), so
-		// the message needs time to be stored. The age is negative if the sample comes from a node
-		// whose clock is ahead.
-		isNewMessage := s.Place.Form == formMessage && now.Sub(s.created).Abs() < syncInterval
-		return !isNewMessage
-	}
-
-	pause := now.Sub(s.examined)
-	ageAtLastLook := s.examined.Sub(s.created)
-	if pause >= min(ageAtLastLook, maxPause) {
-		return true
-	}
-	return pause >= urgentPause && k.isUrgent(s.Owner)
-}
-
-// groupID identifies a consumer group.
-type groupID struct{ key, name string }
-
-// consumerLists is a Store that lists the consumers of each group at most once. It knows only the
-// groups that planRound has entered, which are those of all planned samples.
-type consumerLists struct {
-	Store
-	byGroup map[groupID]func() ([]message.Consumer, error)
-}
-
-func (c consumerLists) Consumers(_ context.Context, key, group string) ([]message.Consumer, error) {
-	return c.byGroup[groupID{key, group}]()
-}
-
-// planRound returns the first samples that fit into one round, and the store in which to look for
-// their objects.
-func (k *keeper) planRound(ctx context.Context, samples []*sample) ([]*sample, Store) {
-	lists := consumerLists{Store: k.store, byGroup: map[groupID]func() ([]message.Consumer, error){}}
-	var planned []*sample
-	for _, s := range samples {
-		group := groupID{s.Place.Key, string(s.Place.Set)}
-		needsNewList := s.Place.Form == formConsumer && lists.byGroup[group] == nil
-		if needsNewList {
-			if len(lists.byGroup) == maxListedGroups {
-				continue
-			}
-			lists.byGroup[group] = sync.OnceValues(func() ([]message.Consumer, error) {
-				return k.store.Consumers(ctx, group.key, group.name)
-			})
-		}
-
-		planned = append(planned, s)
-		if len(planned) == maxExamined {
-			break
-		}
-	}
-	return planned, lists
 }

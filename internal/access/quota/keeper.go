@@ -2,7 +2,6 @@ package quota
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,16 +22,6 @@ type Store interface {
 	Consumers(ctx context.Context, key, group string) ([]message.Consumer, error)
 }
 
-// The ledger is stored in these sets:
-//
-//	set            name                                         value
-//	quota:samples  time of the sample in Unix milliseconds, ID  the sample as JSON
-//	quota:salt     none                                         ledger.salt
-const (
-	sampleSet = "quota:samples"
-	saltSet   = "quota:salt"
-)
-
 const (
 	// syncInterval is how often a node saves its new samples, and reads those of other nodes.
 	syncInterval = time.Second
@@ -40,8 +29,6 @@ const (
 	syncOverlap = 5 * time.Second
 	// Once in reloadInterval it reads all, and so finds those that were saved even later.
 	reloadInterval = time.Minute
-
-	pageSize = 256 // items in one call of the store
 )
 
 // keeper keeps a ledger in step with the store. It saves new samples, reads those of other nodes and
@@ -82,37 +69,10 @@ func (k *keeper) sync(ctx context.Context) error {
 	return errors.Join(loadErr, saveErr, examineErr)
 }
 
-// timePrefix returns how the names of the samples that were taken at t begin.
-func timePrefix(t time.Time) string {
-	return string(binary.BigEndian.AppendUint64(nil, uint64(t.UnixMilli())))
-}
-
-// item returns the item of s without its value.
-func (s *sample) item() store.Item {
-	return store.Item{Set: sampleSet, Name: timePrefix(s.created) + string(s.id[:]), Expires: s.Place.Expires}
-}
-
-// decodeSample returns nil if the item is not a sample.
-func decodeSample(it *store.Item) *sample {
-	const timeBytes, maxWeight = 8, 1 << 48 // The limit keeps sums from overflowing.
-	s := &sample{isSaved: true}
-	if len(it.Name) != timeBytes+len(s.id) || json.Unmarshal(it.Value, s) != nil {
-		return nil
-	}
-	hasValidSizes := 0 < s.Bytes && s.Bytes <= s.Weight && s.Weight <= maxWeight
-	if !hasValidSizes {
-		return nil
-	}
-
-	s.created = time.UnixMilli(int64(binary.BigEndian.Uint64([]byte(it.Name))))
-	copy(s.id[:], it.Name[timeBytes:])
-	return s
-}
-
 // needsSaving reports whether s must be written to the store now.
 func (s *sample) needsSaving() bool {
 	// Most pending entries are acknowledged at once, and writing their samples would be wasted work.
-	// So such a sample waits until a look has found that its entries are still pending.
+	// So such a sample waits until keeper.examine has found that its entries are still pending.
 	if s.Place.Form == formPending && !s.isSeen {
 		return false
 	}
@@ -147,16 +107,7 @@ func (k *keeper) load(ctx context.Context) error {
 		return nil
 	}
 
-	var stored []*sample
-	err := k.follower.Sync(ctx, func(ctx context.Context, from, _ time.Time) (err error) {
-		first := timePrefix(from)
-		if readsAll {
-			k.agreeOnSalt(ctx)
-			first = "" // The read begins with the first item of the set.
-		}
-		stored, err = readSamples(ctx, k.store, first)
-		return err
-	})
+	stored, err := k.read(ctx, readsAll)
 	if err != nil {
 		return err
 	}
@@ -169,6 +120,21 @@ func (k *keeper) load(ctx context.Context) error {
 	return deleteSamples(ctx, k.store, replaced)
 }
 
+// read returns all stored samples, or only the recent ones. A read of all samples also agrees on
+// the salt. Both kinds go through k.follower, which remembers where the next recent samples begin.
+func (k *keeper) read(ctx context.Context, readsAll bool) (stored []*sample, err error) {
+	err = k.follower.Sync(ctx, func(ctx context.Context, recentFrom, _ time.Time) (err error) {
+		if readsAll {
+			k.agreeOnSalt(ctx)
+			stored, err = readSamples(ctx, k.store, "")
+		} else {
+			stored, err = readSamples(ctx, k.store, timePrefix(recentFrom))
+		}
+		return err
+	})
+	return stored, err
+}
+
 // merge adds the stored samples to the map. If several nodes have sampled one object, it keeps the
 // newest sample, and returns the others. If the stored samples are complete, it also removes the
 // samples that were deleted from the store.
@@ -176,18 +142,24 @@ func merge(samples map[sampleID]*sample, stored []*sample, isComplete bool) (rep
 	isStored := make(map[sampleID]bool, len(stored))
 	for _, s := range stored {
 		isStored[s.id] = true
-		// The store keeps the time in milliseconds. If the times are equal, s is the sample that the
-		// map already has.
-		switch old := samples[s.id]; {
-		case old == nil:
+		known := samples[s.id]
+		if known == nil {
 			samples[s.id] = s
-		case old.created.UnixMilli() < s.created.UnixMilli():
+			continue
+		}
+
+		// The store keeps the time in milliseconds.
+		switch storedAt, knownAt := s.created.UnixMilli(), known.created.UnixMilli(); {
+		case storedAt == knownAt:
+			// Both are the same sample.
+		case storedAt > knownAt:
 			samples[s.id] = s
-			replaced = append(replaced, old)
-		case old.created.UnixMilli() > s.created.UnixMilli():
+			replaced = append(replaced, known)
+		default:
 			replaced = append(replaced, s)
 		}
 	}
+
 	if isComplete {
 		maps.DeleteFunc(samples, func(id sampleID, s *sample) bool { return s.isSaved && !isStored[id] })
 	}
@@ -201,34 +173,4 @@ func (k *keeper) agreeOnSalt(ctx context.Context) {
 	if agreed, _, err := k.store.CreateItem(ctx, own); err == nil {
 		k.ledger.salt.Store(new(string(agreed.Value)))
 	}
-}
-
-// readSamples returns the stored samples whose names are not below from.
-func readSamples(ctx context.Context, items store.Items, from string) (all []*sample, err error) {
-	err = itemlog.Scan(ctx, items, sampleSet, from, pageSize, func(it *store.Item) error {
-		if s := decodeSample(it); s != nil {
-			all = append(all, s)
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("read samples: %w", err)
-	}
-	return all, nil
-}
-
-// deleteSamples deletes samples from the store.
-func deleteSamples(ctx context.Context, items store.Items, samples []*sample) error {
-	var saved []store.Item
-	for _, s := range samples {
-		if s.isSaved {
-			saved = append(saved, s.item())
-		}
-	}
-	for page := range slices.Chunk(saved, pageSize) {
-		if err := items.DeleteItems(ctx, page); err != nil {
-			return fmt.Errorf("delete samples: %w", err)
-		}
-	}
-	return nil
 }

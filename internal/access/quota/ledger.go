@@ -10,6 +10,31 @@ import (
 	"time"
 )
 
+// ledger estimates how many bytes each owner has in the store, in the way of a heap profiler. It
+// keeps only a random sample of the objects, about one for each quantum of bytes. With a quantum of
+// 100 kB, for example:
+//
+//	Size of an object   Chance to become a sample   Weight of that sample
+//	1 kB                1 %                         100 kB
+//	50 kB               50 %                        100 kB
+//	300 kB              100 %                       300 kB
+//
+// On average, an object thus counts with its own size, for as long as it exists. The ledger has a
+// few thousand samples, however many users and objects there are, so every node can hold them all.
+// It is safe for concurrent use.
+type ledger struct {
+	quantum atomic.Int64 // the bytes for which one sample of a small object stands
+	// salt keeps clients from choosing names that are never sampled. All nodes use the same salt,
+	// so that they sample the same objects, and an object that is charged again counts only once.
+	salt atomic.Pointer[string]
+
+	mu      sync.Mutex // guards the following fields
+	samples map[sampleID]*sample
+	// The accounts and the total are sums of the samples. update computes them anew.
+	accounts map[Owner]*account
+	total    int64
+}
+
 const (
 	// samplesPerStore is the number of samples in a store that clients have filled completely. A
 	// user with a quarter of such a store has 512 samples, so the estimate is off by about 4 %.
@@ -53,22 +78,6 @@ type account struct {
 	recent int64 // the part of total that other nodes may not know yet
 }
 
-// ledger estimates how many bytes each owner has in the store, in the way of a heap profiler. An
-// object of n bytes becomes a sample with the probability n/quantum, and then counts as one quantum
-// for as long as it exists. So the ledger has a few thousand samples, however many users and objects
-// there are, and every node can hold all of them. It is safe for concurrent use.
-type ledger struct {
-	quantum atomic.Int64 // the bytes for which one sample of a small object stands
-	// salt keeps clients from choosing names that are never sampled. All nodes use the same salt,
-	// so that they sample the same objects, and an object that is charged again counts only once.
-	salt atomic.Pointer[string]
-
-	mu       sync.Mutex
-	samples  map[sampleID]*sample
-	accounts map[Owner]*account
-	total    int64
-}
-
 func newLedger() *ledger {
 	l := &ledger{samples: map[sampleID]*sample{}, accounts: map[Owner]*account{}}
 	l.salt.Store(new(rand.Text()))
@@ -78,7 +87,9 @@ func newLedger() *ledger {
 
 // charge samples an object of a canonical owner, and returns the bytes that it has added.
 func (l *ledger) charge(owner Owner, o *Object) int64 {
-	id, quantum := l.identify(&o.place), l.quantum.Load()
+	// The ID serves as the random number, so that all nodes make the same choice for a named place.
+	id := l.identify(&o.place)
+	quantum := l.quantum.Load()
 	isSampled := id.fraction()*float64(quantum) < float64(o.bytes)
 	if !isSampled {
 		return 0
@@ -125,10 +136,13 @@ func (l *ledger) identify(p *place) (id sampleID) {
 	return sampleID(sum[:len(id)])
 }
 
-// weigh returns the bytes for which s counts: its weight, but at most two of today's quanta, and at
-// least the size of its object. The quantum shrinks with the store, and a single sample from before
-// must not take an innocent user to the limit.
-func (l *ledger) weigh(s *sample) int64 { return max(s.Bytes, min(s.Weight, 2*l.quantum.Load())) }
+// weigh returns the bytes for which s counts now.
+func (l *ledger) weigh(s *sample) int64 {
+	// The quantum shrinks with the store, and a single sample from before must not take an innocent
+	// user to the limit.
+	capped := min(s.Weight, 2*l.quantum.Load())
+	return max(capped, s.Bytes) // The object itself does exist.
+}
 
 // countLocked adds s to the total, and to the account of its owner.
 func (l *ledger) countLocked(s *sample, now time.Time) {
@@ -197,9 +211,11 @@ func (l *ledger) list() []*sample {
 	return all
 }
 
-// setCapacity chooses the quantum for a store of the given size. The quantum also grows with the
-// total, so that there are at most about twice samplesPerStore samples, even if the ledger counts more
-// bytes than the store can hold.
+// setCapacity chooses the quantum for a store of the given size.
 func (l *ledger) setCapacity(capacity int64) {
-	l.quantum.Store(max(capacity/samplesPerStore, l.totalBytes()/(2*samplesPerStore), minQuantum))
+	byCapacity := capacity / samplesPerStore
+	// The ledger may count more bytes than the store can hold. Even then, it must not have more than
+	// about twice samplesPerStore samples.
+	byTotal := l.totalBytes() / (2 * samplesPerStore)
+	l.quantum.Store(max(byCapacity, byTotal, minQuantum))
 }

@@ -15,6 +15,8 @@
 // [Limiter.Check] before it adds data, and [Limiter.Charge] with the objects that it adds. It need
 // not report removals: the ledger is a random sample of the objects, and looks them up in the store.
 //
+// The reserve is the part of the store that only backends may use. See type space for a picture.
+//
 // Because a share is only half of the free space, space remains even if the estimate is too low.
 // Every node holds the few thousand samples, so a check needs no round trip.
 package quota
@@ -29,8 +31,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"gopush/internal/base/fair"
-	"gopush/internal/message"
 	"gopush/internal/namespace"
 	"gopush/internal/peers"
 	"gopush/internal/store"
@@ -44,10 +44,6 @@ var (
 	ErrTotal   = errors.New("clients have stored as much as client_store_bytes allows")
 	ErrShare   = errors.New("this user or client has used up its share of the store")
 )
-
-// burstDuration is the longest time for which a client can save up unused allowance to spend at
-// once.
-const burstDuration = 10 * time.Second
 
 // Limits says how much clients may publish. The zero value allows everything.
 type Limits struct {
@@ -89,19 +85,6 @@ type Config struct {
 	Log *slog.Logger
 }
 
-// Publish is a message that a client wants to publish.
-type Publish struct {
-	User    string       // empty for an anonymous client
-	Address fair.Address // where the connection comes from
-	Key     string
-	Bytes   int           // size of the payload, the sender and the tags
-	Expire  time.Duration // how long the message is stored; 0 means unstored
-}
-
-func (p *Publish) owner() Owner { return Owner{User: p.User, Address: p.Address}.canonical() }
-
-func (p *Publish) isStored() bool { return p.Expire > 0 }
-
 // Limiter decides which writes of clients are accepted. It is safe for concurrent use.
 type Limiter struct {
 	cfg     Config
@@ -116,11 +99,10 @@ type Limiter struct {
 	refused  *prometheus.CounterVec
 	counters map[error]prometheus.Counter // counters of refused, indexed by Admit's error
 
-	mu      sync.Mutex
-	clients usageTable    // guarded by mu
-	space   spaceEstimate // guarded by mu
-	// refusedAt has the times at which owners last got ErrShare. It is guarded by mu.
-	refusedAt map[Owner]time.Time
+	mu        sync.Mutex
+	clients   usageTable    // guarded by mu
+	space     spaceEstimate // guarded by mu
+	refusedAt refusals      // guarded by mu
 }
 
 // New returns a limiter. It keeps no reserve until Load or Run is called.
@@ -130,7 +112,7 @@ func New(cfg Config) *Limiter {
 		seed:      maphash.MakeSeed(),
 		started:   time.Now(),
 		ledger:    newLedger(),
-		refusedAt: map[Owner]time.Time{},
+		refusedAt: refusals{},
 	}
 	l.report.Store(&Report{})
 
@@ -162,36 +144,46 @@ func (l *Limiter) Register(reg prometheus.Registerer) {
 	l.registerReport(reg)
 }
 
-// Admit charges p to its client and returns nil, or returns one of the errors of this package. A
-// refused publish costs the client nothing. Admit does not block and does not ask the store.
-func (l *Limiter) Admit(p Publish) error {
+// Check returns ErrShare, ErrReserve or ErrTotal if the owner may not add data of the given kind
+// now, and otherwise nil. It does not block. A nil Limiter allows everything.
+//
+// It is for all data but published messages. Such data has no rate limit, and an owner whose share
+// is used up by other kinds may still have a little of it.
+func (l *Limiter) Check(owner Owner, kind Kind) error {
+	if l == nil {
+		return nil
+	}
 	limits := l.cfg.Limits()
-	err := l.admit(p, limits)
+	l.mu.Lock()
+	err := l.space.current().check(kind.reserve(limits.Reserve), 0)
+	if err == nil {
+		err = l.checkShareLocked(owner.canonical(), kind, 0, limits)
+	}
+	l.mu.Unlock()
 	if err != nil {
 		l.counters[err].Inc()
-		l.cfg.Log.Debug("client publish refused", "user", p.User, "peer", p.Address, "key", p.Key, "bytes", p.Bytes, "err", err)
-		return err
+		l.cfg.Log.Debug("client write refused", "owner", owner, "kind", kind, "err", err)
 	}
-	l.accepted.Inc()
-	l.chargePublish(&p, limits.Namespaces.For(p.Key).WakeAfter)
-	return nil
+	return err
 }
 
-// chargePublish charges everything that a message adds to the store.
-func (l *Limiter) chargePublish(p *Publish, wakeAfter time.Duration) {
-	if !p.isStored() {
-		if l.cfg.IsShared {
-			l.Charge(p.owner(), claimObject(p.Key))
-		}
+// Charge records that the objects are about to be stored for the owner, or have just been stored.
+// Charging an item, a group, a consumer or a key again changes nothing, on any node. The charge ends
+// by itself when the object leaves the store, or if it never arrives there. Charge does not block.
+// On a nil Limiter it does nothing.
+func (l *Limiter) Charge(owner Owner, objects ...Object) {
+	if l == nil {
 		return
 	}
+	for i := range objects {
+		added := l.ledger.charge(owner.canonical(), &objects[i])
 
-	owner := p.owner()
-	l.Charge(owner, messageObject(p.Key, messageOverhead+p.Bytes, p.Expire), keyRecord(Messages, p.Key), keyStream(p.Key))
-	l.chargeIndexEntry(owner, Messages, p.Key)
-	if wakeAfter > 0 {
-		deadline := Timed(Deadlines, p.Key, len(p.Key), wakeAfter)
-		l.Charge(owner, deadline, wakeUpObject(p.Key, wakeAfter))
+		// Admit has already subtracted published messages from the free space.
+		if added > 0 && objects[i].place.Form != formMessage {
+			l.mu.Lock()
+			l.space.admitted += added
+			l.mu.Unlock()
+		}
 	}
 }
 
@@ -203,81 +195,4 @@ func (l *Limiter) chargeIndexEntry(owner Owner, kind Kind, key string) {
 	if entry, ok := l.cfg.IndexEntry(key); ok {
 		l.Charge(owner, Item(kind, key, &entry))
 	}
-}
-
-// ChargeAdditions charges an owner for what was added to a stored message after Admit: n more bytes,
-// and its idempotency key if it has one.
-func (l *Limiter) ChargeAdditions(owner Owner, push *message.Push, n int) {
-	if n > 0 {
-		l.Charge(owner, messageObject(push.Key, n, push.Expire))
-	}
-	if len(push.IdemKey) > 0 {
-		l.Charge(owner, Timed(Messages, push.Key, len(push.Key), l.cfg.Limits().IdempotencyWindow))
-	}
-}
-
-// admit checks the rates and then the space for p. If both allow p, it counts p against them.
-func (l *Limiter) admit(p Publish, limits Limits) error {
-	id := l.clientID(p)
-	// A namespace with rates of its own replaces the node's rates, and counts the client under
-	// another ID.
-	if own := limits.Namespaces.For(p.Key).PublishLimits; own.From.IsSet {
-		limits.Rate, limits.Bytes = own.Rate, own.Bytes
-		id = maphash.Comparable(l.seed, clientInNamespace{id, own.From.Prefix})
-	}
-	cost := p.Bytes + len(p.Key) + messageOverhead
-
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	used := l.clients.get(id).drained(time.Since(l.started), limits)
-	usedWithMessage, err := used.add(cost, limits)
-	if err == nil {
-		err = l.useSpaceLocked(&p, int64(cost), limits)
-	}
-	if err == nil {
-		used = usedWithMessage
-	}
-
-	// Store the usage even after a refusal, so that a client that keeps trying is remembered.
-	hasRates := limits.Rate > 0 || limits.Bytes > 0
-	if hasRates {
-		l.clients.put(id, used)
-	}
-	return err
-}
-
-// useSpaceLocked subtracts the message p, which takes n bytes if it is stored, from the free space.
-// It fails if the client may not use that space.
-func (l *Limiter) useSpaceLocked(p *Publish, n int64, limits Limits) error {
-	if !p.isStored() {
-		if l.cfg.IsShared { // Such a store still keeps a claim for the key.
-			return l.checkShareLocked(p.owner(), Claims, 0, limits)
-		}
-		return nil
-	}
-
-	if err := l.space.check(limits.Reserve, n); err != nil {
-		return err
-	}
-	if err := l.checkShareLocked(p.owner(), Messages, n, limits); err != nil {
-		return err
-	}
-	l.space.admitted += n
-	return nil
-}
-
-// clientInNamespace identifies the usage of a client in a namespace with limits of its own.
-type clientInNamespace struct {
-	client uint64
-	prefix string
-}
-
-// clientID returns the ID under which the usage of p's client is kept. It is a hash, so that long
-// user names take no memory. The seed is secret, so a client cannot provoke a collision.
-func (l *Limiter) clientID(p Publish) uint64 {
-	if p.User != "" {
-		return maphash.String(l.seed, p.User)
-	}
-	// The hash is inverted so that it differs from that of a user name with the same bytes.
-	return ^maphash.Comparable(l.seed, p.Address)
 }

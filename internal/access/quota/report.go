@@ -53,15 +53,15 @@ type KeyUse struct {
 // Report returns the latest report, which is at most a second old. The caller must not change it.
 func (l *Limiter) Report() *Report { return l.report.Load() }
 
-// newReport returns the report for a measurement. The parameter "store" is what the store has
-// reported. The parameter "space" is what limits clients, which may be less; see applyTotal.
-func (l *Limiter) newReport(store, space spaceEstimate, limits Limits) *Report {
-	r := &Report{Free: store.free, Capacity: store.capacity, Clients: l.ledger.totalBytes()}
+// newReport returns the report for a measurement. The space for clients may be less than that of
+// the store; see spaceForClients.
+func (l *Limiter) newReport(ofStore, forClients space, limits Limits) *Report {
+	r := &Report{Free: ofStore.free, Capacity: ofStore.capacity, Clients: l.ledger.totalBytes()}
 	// A reserve of 100 % is the operator's way to say that clients store nothing, so the refusals
 	// are no problem to report.
 	if limits.Reserve < 100 {
-		r.Refusal = space.check(limits.Reserve, 0)
-		r.roomForPositions = space.room(Positions.reserve(limits.Reserve))
+		r.Refusal = forClients.check(limits.Reserve, 0)
+		r.roomForPositions = forClients.room(Positions.reserve(limits.Reserve))
 	}
 	if limits.Reserve > 0 {
 		l.mu.Lock()

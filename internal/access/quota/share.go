@@ -1,12 +1,8 @@
 package quota
 
 import (
-	"context"
 	"maps"
-	"slices"
 	"time"
-
-	"gopush/internal/store"
 )
 
 const (
@@ -16,55 +12,21 @@ const (
 	// sample stands. It is about 1 % of the store. A user with little data never has that many samples
 	// by chance.
 	minShareQuanta = 16
-
-	// refusalMemory is how long an owner is reported after a refusal.
-	refusalMemory = time.Minute
-	// maxRefused limits the owners whose refusals are remembered.
-	maxRefused = 100
 )
 
-// Check returns ErrShare, ErrReserve or ErrTotal if the owner may not add data of the given kind
-// now, and otherwise nil. It does not block. A nil Limiter allows everything.
-//
-// It is for all data but published messages. Such data has no rate limit, and an owner whose share
-// is used up by other kinds may still have a little of it.
-func (l *Limiter) Check(owner Owner, kind Kind) error {
-	if l == nil {
-		return nil
+// shareLocked returns how many bytes one owner may have: half of what clients can still store. The
+// share thus shrinks as the owner stores more. Of 90 MB, the first owner gets 30, which is half of
+// the remaining 60. A second owner gets 20 of those, and so on. Space remains for others even if the
+// ledger underestimates an owner several times over.
+func (l *Limiter) shareLocked(limits Limits) int64 {
+	// Without a known capacity, the share is a quarter of a store that is assumed to be large enough.
+	if l.space.measured.capacity == 0 {
+		return max(assumedCapacity, l.ledger.totalBytes()) / 4
 	}
-	limits := l.cfg.Limits()
-	l.mu.Lock()
-	err := l.space.check(kind.reserve(limits.Reserve), 0)
-	if err == nil {
-		err = l.checkShareLocked(owner.canonical(), kind, 0, limits)
-	}
-	l.mu.Unlock()
-	if err != nil {
-		l.counters[err].Inc()
-		l.cfg.Log.Debug("client write refused", "owner", owner, "kind", kind, "err", err)
-	}
-	return err
+	return max(l.space.current().room(limits.Reserve)/2, l.minShare())
 }
 
-// Charge records that the objects are about to be stored for the owner, or have just been stored.
-// Charging an item, a group, a consumer or a key again changes nothing, on any node. The charge ends
-// by itself when the object leaves the store, or if it never arrives there. Charge does not block.
-// On a nil Limiter it does nothing.
-func (l *Limiter) Charge(owner Owner, objects ...Object) {
-	if l == nil {
-		return
-	}
-	for i := range objects {
-		added := l.ledger.charge(owner.canonical(), &objects[i])
-
-		// Admit has already subtracted published messages from the free space.
-		if added > 0 && objects[i].place.Form != formMessage {
-			l.mu.Lock()
-			l.space.admitted += added
-			l.mu.Unlock()
-		}
-	}
-}
+func (l *Limiter) minShare() int64 { return minShareQuanta * l.ledger.quantum.Load() }
 
 // checkShareLocked returns ErrShare if n more bytes would take a canonical owner above the share.
 // It remembers such a refusal for the report.
@@ -72,9 +34,7 @@ func (l *Limiter) checkShareLocked(owner Owner, kind Kind, n int64, limits Limit
 	if l.fitsShareLocked(owner, kind, n, limits) {
 		return nil
 	}
-	if _, isKnown := l.refusedAt[owner]; isKnown || len(l.refusedAt) < maxRefused {
-		l.refusedAt[owner] = time.Now()
-	}
+	l.refusedAt.note(owner)
 	return ErrShare
 }
 
@@ -97,27 +57,17 @@ func (l *Limiter) fitsShareLocked(owner Owner, kind Kind, n int64, limits Limits
 		return true
 	}
 
-	// This node does not know yet what the owner has just stored through other nodes. It assumes
-	// that each of them has taken as much as this node. A few recent samples may have been taken by
-	// chance, so the recent bytes count only above half of the smallest share.
-	recentHere := max(held.recent-l.minShare()/2, 0)
-	recentElsewhere := recentHere * l.others.Load()
-	return held.total+recentElsewhere+n <= l.shareLocked(limits)
+	return held.total+l.guessUnreported(held)+n <= l.shareLocked(limits)
 }
 
-// shareLocked returns how many bytes one owner may have: half of what clients can still store. The
-// share thus shrinks as the owner stores more. Of 90 MB, the first owner gets 30, which is half of
-// the remaining 60. A second owner gets 20 of those, and so on. Space remains for others even if the
-// ledger underestimates an owner several times over.
-func (l *Limiter) shareLocked(limits Limits) int64 {
-	// Without a known capacity, the share is a quarter of a store that is assumed to be large enough.
-	if l.space.capacity == 0 {
-		return max(assumedCapacity, l.ledger.totalBytes()) / 4
-	}
-	return max(l.space.room(limits.Reserve)/2, l.minShare())
+// guessUnreported returns the bytes that an owner may just have stored through other nodes, whose
+// samples have not arrived yet. It assumes that each of them has taken as much as this node.
+func (l *Limiter) guessUnreported(held holdings) int64 {
+	// A few recent samples may have been taken by chance, so they do not count.
+	byChance := l.minShare() / 2
+	recentHere := max(held.recent-byChance, 0)
+	return recentHere * l.others.Load()
 }
-
-func (l *Limiter) minShare() int64 { return minShareQuanta * l.ledger.quantum.Load() }
 
 // isAtLimit reports whether a canonical owner has nearly used up the share, or was refused recently.
 func (l *Limiter) isAtLimit(owner Owner) bool {
@@ -140,31 +90,26 @@ func (l *Limiter) isAtLimit(owner Owner) bool {
 	return wasRefused && total > l.minShare()/2
 }
 
+const (
+	// refusalMemory is how long an owner is reported after a refusal.
+	refusalMemory = time.Minute
+	// maxRefused limits the owners whose refusals are remembered.
+	maxRefused = 100
+)
+
+// refusals has the times at which owners last got ErrShare.
+type refusals map[Owner]time.Time
+
+// note records a refusal, unless maxRefused other owners are remembered.
+func (r refusals) note(owner Owner) {
+	if _, isKnown := r[owner]; isKnown || len(r) < maxRefused {
+		r[owner] = time.Now()
+	}
+}
+
 // forgetRefusals forgets the refusals that are older than refusalMemory.
 func (l *Limiter) forgetRefusals() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.refusedAt, func(_ Owner, at time.Time) bool { return time.Since(at) > refusalMemory })
-}
-
-// ForgetUser removes the samples that name a user from the store, for erasing the user. Other nodes
-// forget them within a minute.
-func (l *Limiter) ForgetUser(ctx context.Context, user string) error {
-	if l == nil || user == "" {
-		return nil
-	}
-
-	l.ledger.update(func(samples map[sampleID]*sample) {
-		maps.DeleteFunc(samples, func(_ sampleID, s *sample) bool { return s.Owner.User == user })
-	})
-
-	_, err := store.RemoveDurably(ctx, l.cfg.Store, sampleSet, func() (int, error) {
-		stored, err := readSamples(ctx, l.cfg.Store, "")
-		if err != nil {
-			return 0, err
-		}
-		ofUser := slices.DeleteFunc(stored, func(s *sample) bool { return s.Owner.User != user })
-		return len(ofUser), deleteSamples(ctx, l.cfg.Store, ofUser)
-	})
-	return err
 }

@@ -6,6 +6,10 @@ import (
 	"gopush/internal/message"
 )
 
+// burstDuration is the longest time for which a client can save up unused allowance to spend at
+// once.
+const burstDuration = 10 * time.Second
+
 // usage is what a client has published recently: two leaky buckets, which drain at the rates of the
 // limits. It holds amounts and not deadlines, so that new limits apply at once.
 type usage struct {

@@ -1,0 +1,108 @@
+package quota
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"gopush/internal/message"
+)
+
+// Examining a sample costs a call of the store, so this file chooses the few samples that
+// keeper.examine looks up in one syncInterval.
+
+const (
+	// These are the longest times between two looks at one sample; see keeper.isDue.
+	maxPause    = 10 * time.Minute
+	urgentPause = 3 * time.Second // if the sample's owner is at the limit
+
+	// maxExamined limits the samples that are examined in one syncInterval. The others wait.
+	maxExamined = 64
+	// maxListedGroups limits the groups whose consumers are listed in one syncInterval, because a
+	// group may have thousands.
+	maxListedGroups = 4
+)
+
+// selectDue returns the samples that have expired, and those that are due to be examined. Those that
+// have waited longest come first.
+func (k *keeper) selectDue(now time.Time) (expired, due []*sample) {
+	for _, s := range k.ledger.list() {
+		hasExpired := !s.Place.Expires.IsZero() && !now.Before(s.Place.Expires)
+		if hasExpired {
+			expired = append(expired, s)
+		} else if k.isDue(s, now) {
+			due = append(due, s)
+		}
+	}
+	slices.SortFunc(due, func(a, b *sample) int { return a.examined.Compare(b.examined) })
+	return expired, due
+}
+
+// isDue reports whether it is time to look for the object of s.
+//
+//	Sample                         Due
+//	formTimed                      never, because it cannot be looked up
+//	never examined, a message      after syncInterval
+//	never examined, another form   immediately
+//	examined                       when its age has doubled, but at least once in maxPause
+//	examined, owner at the limit   also once in urgentPause
+func (k *keeper) isDue(s *sample, now time.Time) bool {
+	if s.Place.Form == formTimed {
+		return false
+	}
+
+	if s.examined.IsZero() {
+		// The first look takes the key's last ID for that of the message (see place.lookUpMessage), so
+		// the message needs time to be stored. The age is negative if the sample comes from a node
+		// whose clock is ahead.
+		isNewMessage := s.Place.Form == formMessage && now.Sub(s.created).Abs() < syncInterval
+		return !isNewMessage
+	}
+
+	pause := now.Sub(s.examined)
+	ageAtLastLook := s.examined.Sub(s.created)
+	if pause >= min(ageAtLastLook, maxPause) {
+		return true
+	}
+	return pause >= urgentPause && k.isUrgent(s.Owner)
+}
+
+// planRound returns the first samples that fit into one round, and the store in which to look for
+// their objects.
+func (k *keeper) planRound(ctx context.Context, samples []*sample) ([]*sample, Store) {
+	lists := consumerLists{Store: k.store, byGroup: map[groupID]func() ([]message.Consumer, error){}}
+	var planned []*sample
+	for _, s := range samples {
+		group := groupID{s.Place.Key, string(s.Place.Set)}
+		needsNewList := s.Place.Form == formConsumer && lists.byGroup[group] == nil
+		if needsNewList {
+			if len(lists.byGroup) == maxListedGroups {
+				continue
+			}
+			lists.byGroup[group] = sync.OnceValues(func() ([]message.Consumer, error) {
+				return k.store.Consumers(ctx, group.key, group.name)
+			})
+		}
+
+		planned = append(planned, s)
+		if len(planned) == maxExamined {
+			break
+		}
+	}
+	return planned, lists
+}
+
+// groupID identifies a consumer group.
+type groupID struct{ key, name string }
+
+// consumerLists is a Store that lists the consumers of each group at most once. It knows only the
+// groups that planRound has entered, which are those of all planned samples.
+type consumerLists struct {
+	Store
+	byGroup map[groupID]func() ([]message.Consumer, error)
+}
+
+func (c consumerLists) Consumers(_ context.Context, key, group string) ([]message.Consumer, error) {
+	return c.byGroup[groupID{key, group}]()
+}
