@@ -12,18 +12,16 @@
 package hooks
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
-	"strings"
+	"sync"
 	"sync/atomic"
-	"time"
 
 	"gopush/internal/base/fair"
+	"gopush/internal/base/pace"
 	"gopush/internal/message"
-	"gopush/internal/namespace"
 )
 
 // Kind identifies a hook.
@@ -42,31 +40,6 @@ const (
 // String returns the name of the hook in settings and metrics.
 func (k Kind) String() string {
 	return [numKinds]string{"connect", "refresh", "subscribe", "sub_refresh", "publish", "rpc"}[k]
-}
-
-// Settings configures the hooks. It must not be changed after it has been passed to a Client.
-type Settings struct {
-	URLs    [numKinds]string // by Kind; empty if the hook is not set
-	Timeout time.Duration
-
-	Namespaces *namespace.Table // may have other URLs for some keys; may be nil
-	// RPCURLs replaces the URL of the hook RPC for the methods that begin with a prefix. If a URL
-	// is empty, these methods cannot be called.
-	RPCURLs map[string]string
-
-	Forward []string    // names of the headers of a client's request that are passed to the backend
-	Static  http.Header // headers of every request; they replace forwarded headers of the same name
-	// ChecksOrigins means that the node admits only the application's own web pages. See
-	// Client.Forwarded.
-	ChecksOrigins bool
-
-	// AdmitsByDefault means that an empty answer of the connect hook admits an anonymous client.
-	AdmitsByDefault bool
-
-	SendMeta bool // requests include Caller.Meta
-	Binary   bool // requests always carry data in base64
-	// MaxDataBytes is the size of the largest message. It determines how large an answer may be.
-	MaxDataBytes int
 }
 
 // Caller describes the connection that a request is about.
@@ -125,11 +98,19 @@ type Client struct {
 	hooks    [numKinds]hook
 	metrics  metrics
 
-	warnedOfOrigin atomic.Bool
-	// refusedRefresh is the latest failure of a refresh hook that ended a client's access
-	// (ErrUnauthorized). failedRefresh is the latest other failure, after which the client kept its
-	// access.
-	refusedRefresh, failedRefresh atomic.Pointer[streak]
+	warnedOfOrigin  atomic.Bool
+	refreshFailures refreshFailures
+}
+
+// hook has the state of one kind of hook. It is kept by URL, so that a backend that hangs does not
+// delay another one, and a backend that works does not hide one that fails.
+type hook struct {
+	failureLog pace.Throttle
+	streaks    streaks
+	served     servedCalls // only for the refresh hooks
+
+	mu     sync.Mutex        // guards queues
+	queues map[string]*queue // by URL
 }
 
 // New returns a Client with the given settings. If log is nil, nothing is logged.
@@ -150,70 +131,9 @@ func New(s Settings, log *slog.Logger) *Client {
 func (c *Client) Use(s Settings) {
 	c.settings.Store(&s)
 	for i := range c.hooks {
-		c.hooks[i].mu.Lock()
-		c.hooks[i].streaks = map[string]streak{}
-		c.hooks[i].mu.Unlock()
+		c.hooks[i].streaks.forget()
 	}
 }
-
-// Has reports whether the hook is set. c may be nil.
-func (c *Client) Has(kind Kind) bool { return c != nil && c.settings.Load().URLs[kind] != "" }
 
 // Close closes the idle connections to the backend.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
-
-// The errors of Client.CheckMethod.
-var (
-	ErrNotSet = errors.New("no hook is set for the method")
-	ErrMethod = errors.New("the method names a namespace that does not exist")
-)
-
-// HasFor reports whether the hook is set for key, by the node or by the key's namespace.
-func (c *Client) HasFor(kind Kind, key string) bool {
-	return c.settings.Load().urlFor(kind, &request{Channel: key}) != ""
-}
-
-// CheckMethod returns an error unless a hook gets the calls of method.
-func (c *Client) CheckMethod(method string) error {
-	_, err := c.settings.Load().rpcURL(method)
-	return err
-}
-
-// urlFor returns the URL to which r is sent, or "" if there is none. A URL of the key's namespace
-// takes precedence over that of the node.
-func (s *Settings) urlFor(kind Kind, r *request) (url string) {
-	own := &s.Namespaces.For(r.Channel).Hooks
-	switch kind {
-	case Subscribe:
-		url = own.Subscribe
-	case SubRefresh:
-		url = own.SubRefresh
-	case Publish:
-		url = own.Publish
-	case RPC:
-		url, _ = s.rpcURL(r.Method)
-		return url
-	}
-	return cmp.Or(url, s.URLs[kind])
-}
-
-// rpcURL returns the URL for the calls of method, or an error of Client.CheckMethod. The longest
-// prefix in s.RPCURLs chooses the URL. Without such a prefix, the method goes to the common hook.
-func (s *Settings) rpcURL(method string) (string, error) {
-	url, longest := s.URLs[RPC], -1 // The length stays -1 if no prefix matches.
-	for prefix, urlOfPrefix := range s.RPCURLs {
-		if len(prefix) > longest && strings.HasPrefix(method, prefix) {
-			url, longest = urlOfPrefix, len(prefix)
-		}
-	}
-
-	hasAnyHook := s.URLs[RPC] != "" || len(s.RPCURLs) > 0
-	namesUnknownNamespace := longest < 0 && s.Namespaces.NamesNamespace(method)
-	if hasAnyHook && namesUnknownNamespace {
-		return "", ErrMethod
-	}
-	if url == "" {
-		return "", ErrNotSet
-	}
-	return url, nil
-}
