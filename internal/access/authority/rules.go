@@ -31,60 +31,24 @@ func (a *Authority) UsesToken(r grant.Request) bool {
 	return a.isStranger(&r) || a.Access().UsesToken(queryOf(&r, auth.Subscribe))
 }
 
-// MayResume reports whether the subscriber of r has the right grant.Resume. Like Verdict, it gives
-// no access.
-func (a *Authority) MayResume(r grant.Request) bool {
-	access := a.Access()
-	if mayResumeByKindOfClient(access, r) {
-		return true
-	}
-
-	// Without the setting resume, the right to the history is enough, whichever rule gives it.
-	r.IsSubscribed = true
-	return access.Namespaces.For(r.Key).Resume == namespace.ResumeDefault && decide(access, &r, auth.History) == auth.Allowed
-}
-
-// mayResumeByKindOfClient calls auth.Access.MayResume with arguments that depend on r.Rules:
-//
-//	Rules       The client counts as asking to resume      r.ForceRecovery applies
-//	Signed      (it may always resume)
-//	Connected   if it has asked, and is not listed         always
-//	any other   unless it is admitted only as listed       only if it is false
-func mayResumeByKindOfClient(access *auth.Access, r grant.Request) bool {
-	q := queryOf(&r, auth.Subscribe)
-	switch r.Rules {
-	case grant.Signed:
-		return true
-	case grant.Connected:
-		// A listed client has not made the subscription itself, so it has requested nothing.
-		isRequested := r.AsksToResume && !r.IsListed()
-		return access.MayResume(q, isRequested, r.ForceRecovery)
-	}
-
-	// For the other clients, an override can only take the right away, so "true" is dropped.
-	override := r.ForceRecovery
-	if override != nil && *override {
-		override = nil
-	}
-
-	// If only a backend's list admits the client, it cannot ask to resume, as in Centrifuge's
-	// server-side subscriptions.
-	isOnlyListed := r.IsListed() && access.Decide(q) != auth.Allowed
-	return access.MayResume(q, !isOnlyListed, override)
-}
-
+// queryOf returns the query that asks whether the client of r may perform the action.
 func queryOf(r *grant.Request, action auth.Action) auth.Query {
 	isConnected := r.Rules == grant.Connected
 	return auth.Query{
-		Action: action, Key: r.Key, User: r.EntitledUser(), Proof: r.Proof(),
-		WithRules: isConnected, IsConnected: isConnected, IsForwarded: r.IsForwarded, IsSubscribed: r.IsSubscribed,
+		Action:        action,
+		Key:           r.Key,
+		User:          r.EntitledUser(),
+		Proof:         r.Proof(),
+		WithRules:     isConnected,
+		IsConnected:   isConnected,
+		IsForwarded:   r.IsForwarded,
+		IsSubscribed:  r.IsSubscribed,
 		AllowsPublish: r.Credential.AllowsPublish,
 	}
 }
 
-// decide has the rules that depend on how a client has connected, or on more than the strength of
-// its credential. It leaves all other requests to auth.Access.Decide. The order matters: the first
-// rule that returns a verdict decides.
+// decide returns the verdict for one action of r. It has the rules that take precedence over the
+// key's namespace. The first rule that returns a verdict decides.
 func decide(access *auth.Access, r *grant.Request, action auth.Action) auth.Verdict {
 	// Not even a backend can open a sealed key to a client.
 	if access.IsSealed(r.Key) {
@@ -113,25 +77,7 @@ func decide(access *auth.Access, r *grant.Request, action auth.Action) auth.Verd
 		return auth.NeedsToken
 	}
 
-	// A request with AnyProtocol, such as an acknowledgement, accompanies a subscription whose
-	// protocol the node does not know.
-	if r.Rules == grant.AnyProtocol && action == auth.Subscribe {
-		return access.DecideAnyProtocol(q)
-	}
-
-	// An outdated answer of the hook says only who the client is.
-	if isAnswerOutdated(access, q) {
-		q.Proof = message.IdentityProof
-	}
-
-	// A request with AnyProtocol may also read the history that the connection of its subscription
-	// could read.
-	accompaniesReader := r.Rules == grant.AnyProtocol && action == auth.History
-	if accompaniesReader && access.ShowsHistoryToConnection(q, r.IsListed()) {
-		return auth.Allowed
-	}
-
-	verdict := access.Decide(q)
+	verdict := decideByNamespace(access, r, q)
 
 	// With IsApproved, the caller asks the publish hook itself; see Authority.Approve.
 	isLeftToCaller := action == auth.Publish && r.IsApproved
@@ -149,24 +95,48 @@ func opensHistory(access *auth.Access, r *grant.Request, q auth.Query) bool {
 		return true
 	}
 
-	// A listed key can be read wherever a token for that key can.
-	q.Proof = message.TokenProof
-	return r.IsListed() && access.Decide(q) == auth.Allowed
+	// A listed client can read a key wherever a token for that key can.
+	withToken := q
+	withToken.Proof = message.TokenProof
+	return r.IsListed() && access.Decide(withToken) == auth.Allowed
 }
 
-// isAnswerOutdated reports whether the credential of q is an answer of the subscribe hook, and a
-// reload has since replaced that hook by another rule. Such an answer must not open a key that now
-// needs a token.
-func isAnswerOutdated(access *auth.Access, q auth.Query) bool {
-	if q.Proof != message.BackendProof || q.IsSubscribed {
-		return false
+// decideByNamespace returns what the key's namespace says about q, which is a query of r.
+//
+// A request with grant.AnyProtocol, such as an acknowledgement, accompanies a subscription whose
+// protocol the node does not know. So it may subscribe and read wherever any protocol would let the
+// same client do so.
+func decideByNamespace(access *auth.Access, r *grant.Request, q auth.Query) auth.Verdict {
+	isAnyProtocol := r.Rules == grant.AnyProtocol
+	if isAnyProtocol && q.Action == auth.Subscribe {
+		return access.DecideAnyProtocol(q)
+	}
+
+	q.Proof = validProof(access, q)
+	if isAnyProtocol && q.Action == auth.History && access.ShowsHistoryToConnection(q, r.IsListed()) {
+		return auth.Allowed
+	}
+	return access.Decide(q)
+}
+
+// validProof returns what the proof of q is worth with the current settings.
+//
+// An answer of the subscribe hook can outlive the rule that asked for it. For example, a reload may
+// change subscribe = "backend" to "token", and the answer must then not pass for a token. Such an
+// outdated answer says only who the client is.
+func validProof(access *auth.Access, q auth.Query) message.Proof {
+	isAnswer := q.Proof == message.BackendProof
+	if !isAnswer || q.IsSubscribed {
+		return q.Proof
 	}
 
 	// The answer still counts if the hook would be asked about this action, or about subscribing.
-	q.Proof = message.IdentityProof
-	if access.Decide(q) == auth.AskBackend {
-		return false
+	withoutAnswer := q
+	withoutAnswer.Proof = message.IdentityProof
+	subscribe := withoutAnswer
+	subscribe.Action = auth.Subscribe
+	if access.Decide(withoutAnswer) == auth.AskBackend || access.Class(subscribe) == namespace.Backend {
+		return message.BackendProof
 	}
-	q.Action = auth.Subscribe
-	return access.Class(q) != namespace.Backend
+	return message.IdentityProof
 }
