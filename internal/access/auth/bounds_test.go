@@ -30,7 +30,7 @@ func TestCacheKeepsOnlyRecentTokens(t *testing.T) {
 
 func TestFewUnknownTokensAreRemembered(t *testing.T) {
 	t.Parallel()
-	s := &jwks{now: time.Now, rateLimitTime: time.Now().Add(time.Hour)}
+	s := &jwks{now: time.Now, limit: fetchLimit{emptyAt: time.Now().Add(time.Hour)}}
 	for i := range maxMisses + 1 {
 		if err := s.refreshFor(t.Context(), &jws{signed: strconv.Itoa(i)}); err == nil {
 			t.Fatal("a fetch has passed the rate limit")

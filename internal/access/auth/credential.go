@@ -3,7 +3,6 @@ package auth
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"time"
 
 	"gopush/internal/message"
@@ -30,6 +29,15 @@ func (s *Sent) looksLikeJWT() bool {
 	return s.isJWT
 }
 
+// verify returns the result of j.Subscription for the token. Only the first call computes it.
+func (s *Sent) verify(ctx context.Context, j *JWT) (Subscription, error) {
+	if !s.isVerified {
+		s.subscription, s.err = j.Subscription(ctx, s.Text)
+		s.isVerified = true
+	}
+	return s.subscription, s.err
+}
+
 // Admit checks that token is a valid subscription token for key. It returns the same errors as
 // Connection. It does not check the token's user; the protocol may do that.
 func (j *JWT) Admit(ctx context.Context, key, token string) (message.Credential, error) {
@@ -45,15 +53,11 @@ func (j *JWT) AdmitSent(ctx context.Context, key string, token *Sent) (message.C
 		return message.Credential{}, withDetail(ErrNoKey, "jwt.hmac_secret, jwt.public_key and jwt.jwks_url are not set")
 	}
 
-	if !token.isVerified {
-		token.subscription, token.err = j.Subscription(ctx, token.Text)
-		token.isVerified = true
+	s, err := token.verify(ctx, j)
+	if err != nil {
+		return message.Credential{}, err
 	}
-	s := token.subscription
-	switch {
-	case token.err != nil:
-		return message.Credential{}, token.err
-	case s.Key != key:
+	if s.Key != key {
 		return message.Credential{}, withDetail(ErrOtherKey, "its claim channel is %q", s.Key)
 	}
 
@@ -129,36 +133,4 @@ func (j *JWT) Confirm(c message.Credential) (message.Credential, error) {
 		return message.Credential{}, ErrWithdrawn
 	}
 	return c, nil
-}
-
-// AcceptJWTs makes t accept the subscription tokens that j verifies, in addition to registered
-// tokens. It must be called before t is used. Revoke does not apply to JWTs.
-func (t *Tokens) AcceptJWTs(j *JWT) { t.jwt = j }
-
-// admitJWT checks a token that looks like a JWT. If the token is not a valid JWT, admitJWT also
-// looks it up in the store, because operators can register any text as a token.
-func (t *Tokens) admitJWT(ctx context.Context, key string, token *Sent) (message.Credential, error) {
-	credential, jwtErr := t.jwt.AdmitSent(ctx, key, token)
-	canBeRegistered := len(token.Text) <= MaxTokenBytes
-	if jwtErr == nil || !canBeRegistered {
-		return credential, jwtErr
-	}
-
-	registered, storeErr := t.admitRegistered(ctx, key, token.Text)
-	if !isNotRegistered(storeErr) {
-		return registered, storeErr
-	}
-
-	// Both checks refuse the token. If it was probably meant as a JWT, that check explains why.
-	if _, isWellFormed := t.jwt.Peek(token.Text); isWellFormed || t.jwt.Enabled() {
-		return message.Credential{}, jwtErr
-	}
-	return message.Credential{}, storeErr
-}
-
-// isNotRegistered reports whether the error of admitRegistered says that the store does not have
-// the token. An expired token is registered.
-func isNotRegistered(err error) bool {
-	isWrong := errors.Is(err, message.ErrToken) && !errors.Is(err, ErrExpired)
-	return isWrong || errors.Is(err, message.ErrUnknownKey)
 }

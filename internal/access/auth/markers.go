@@ -25,8 +25,8 @@ const (
 )
 
 // markerFor returns what the key of q means for its client, in a namespace with
-// namespace.MarkersDefault. The last two parameters are the results of Access.permissionFor.
-func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespace.Permission, hasMarkers bool) marker {
+// namespace.MarkersDefault. The permission is the result of Access.permissionFor.
+func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespace.Permission) marker {
 	// If namespaces have a separator, the lookup of a policy skips a leading "$". So "$inbox:a#7" has
 	// the policy of "inbox:", but is still reserved for clients with a token. Only such a key can
 	// lack the prefix of its own policy, which is how the next line recognizes it.
@@ -43,14 +43,45 @@ func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespa
 		return excluded
 	}
 
-	if !hasMarkers {
+	if !a.markersApply(q, policy, permission.Class) {
 		return unmarked
 	}
+
 	// A prefix that begins with "$" is meant for the marked keys, so its permission holds for them.
 	if strings.HasPrefix(q.Key, privateMarker) && !strings.HasPrefix(permission.Prefix, privateMarker) {
 		return excluded
 	}
 	return usersMarkerOf(q.Key, q.User)
+}
+
+// markersApply reports whether the markers in the key of q restrict the given class, which is the
+// one that may perform the action of q.
+func (a *Access) markersApply(q Query, policy *namespace.Policy, class namespace.Class) bool {
+	if a.IgnoreMarkers {
+		return false
+	}
+
+	// Markers restrict every class, except for the defaults for reading.
+	isConfigured := configuredPermission(policy, q.Action, q.WithRules).Class != namespace.Unset
+	if isConfigured || q.Action == Publish {
+		return true
+	}
+
+	// Of those defaults, they restrict only Everybody, and only for a client that can have a user.
+	return class == namespace.Everybody && a.HasUsers && a.expectsIdentity(q)
+}
+
+// expectsIdentity reports whether the client of q is expected to identify itself, even for a key
+// that everybody may read.
+func (a *Access) expectsIdentity(q Query) bool {
+	// Such a client identifies itself when it connects.
+	if q.WithRules {
+		return true
+	}
+
+	// With IsLocalOnly, a client behind a proxy is refused unless it has a token. The node thus seems
+	// protected, so one user's token must not give access to the keys of other users.
+	return q.IsForwarded && a.IsLocalOnly
 }
 
 // subscriberMarker returns what the key of q means for a client that wants to subscribe, in a

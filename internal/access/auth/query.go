@@ -43,6 +43,20 @@ type Query struct {
 	ignoresPattern bool
 }
 
+// with returns q for another action.
+func (q Query) with(action Action) Query {
+	q.Action = action
+	return q
+}
+
+// historyOfSubscriber returns the query with which the client of q reads the history once it has
+// subscribed.
+func (q Query) historyOfSubscriber() Query {
+	q.Action = History
+	q.IsSubscribed = true
+	return q
+}
+
 func (q Query) hasTokenForKey() bool { return q.Proof == message.TokenProof }
 
 // isFrom reports whether the client belongs to user. An anonymous client belongs to nobody.

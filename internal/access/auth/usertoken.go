@@ -61,26 +61,3 @@ func bearerOf(token string) *message.Bearer {
 	}
 	return &message.Bearer{User: string(user), IssuedAt: issuedAt}
 }
-
-// admitRegistered checks a registered token, and adds the user that it names to the result. It
-// works without AcceptJWTs, because the methods of t.jwt that it calls accept nil.
-func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.Credential, error) {
-	bearer := bearerOf(token)
-	if bearer == nil && len(token) > MaxTokenBytes {
-		return message.Credential{}, t.notFoundError(ctx, key) // Such a token is not worth hashing.
-	}
-	if bearer != nil && t.jwt.isAppUser(bearer.User) {
-		return message.Credential{}, ErrAppUser
-	}
-	// This check precedes lookUp, so that attempts to use a revoked token do not renew it.
-	if bearer != nil && t.jwt.isRevoked(bearer.User, bearer.IssuedAt) {
-		return message.Credential{}, userError{ErrRevoked, bearer.User}
-	}
-	credential, err := t.lookUp(ctx, key, token)
-	if err == nil && bearer != nil {
-		credential.Bearer = bearer
-		const noLifetime = 0 // what JWT.OnAccept promises for registered tokens
-		t.jwt.noteAccepted(bearer.User, bearer.IssuedAt, noLifetime)
-	}
-	return credential, err
-}

@@ -1,0 +1,96 @@
+package auth
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"time"
+
+	"gopush/internal/access/jwtkey"
+)
+
+// A miss is a token that no known public key has signed. The provider may have a new key, so a miss
+// causes a fetch. But anybody can send such tokens, so these fetches are limited.
+
+var errRateLimited = errors.New("no known key has signed the token, and the keys were fetched just now: try again in some seconds")
+
+// refreshFor is called when the token t is a miss. It starts a fetch if the rate limit allows that,
+// or waits for the fetch in progress. It returns nil if a fetch has ended since the token was first
+// seen, even a failed one; see lastFailure. Otherwise it returns errRateLimited or the error of
+// ctx, and the token may be valid although no known key matches.
+func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
+	hash := sha256.Sum256(append([]byte(t.signed), t.signature...))
+
+	s.mu.Lock()
+	nextFetch := s.fetchesStarted + 1
+	isFetchedSinceMiss := s.fetchesEnded >= s.misses.note(hash, nextFetch)
+	inProgress := s.fetching
+	startsFetch := inProgress == nil && s.limit.take(s.now())
+	if startsFetch {
+		s.markFetchStarted()
+	}
+	s.mu.Unlock()
+
+	switch {
+	case startsFetch:
+		// Ignore cancellation, because other clients wait for this fetch too.
+		s.fetch(context.WithoutCancel(ctx))
+		return nil
+	case inProgress != nil:
+		return s.awaitFetch(ctx, inProgress)
+	case isFetchedSinceMiss:
+		return nil
+	}
+	return errRateLimited
+}
+
+func (s *jwks) awaitFetch(ctx context.Context, done <-chan struct{}) error {
+	select {
+	case <-done:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("%s does not answer: %w", jwtkey.RedactURL(s.url), ctx.Err())
+	}
+}
+
+// misses maps the hash of each miss to the number of the first fetch that began after the token was
+// first seen. If that fetch has not brought the token's key, the provider does not have the key.
+type misses map[[sha256.Size]byte]uint64
+
+// maxMisses is the number of misses at which the map is emptied.
+const maxMisses = 4096
+
+// note returns the number of the first fetch after a miss. For a new miss, that is nextFetch.
+func (m *misses) note(hash [sha256.Size]byte, nextFetch uint64) uint64 {
+	if fetch, isKnown := (*m)[hash]; isKnown {
+		return fetch
+	}
+	if *m == nil || len(*m) == maxMisses {
+		*m = misses{}
+	}
+	(*m)[hash] = nextFetch
+	return nextFetch
+}
+
+// Misses may cause jwksBurst fetches in a row, and then one per jwksPause.
+const (
+	jwksBurst = 3
+	jwksPause = 5 * time.Second
+)
+
+// fetchLimit is a leaky bucket that holds jwksBurst fetches, and loses one in each jwksPause. The
+// zero value is empty.
+type fetchLimit struct {
+	emptyAt time.Time // when the bucket will have drained
+}
+
+// take adds a fetch to the bucket if there is room, and reports whether it did.
+func (l *fetchLimit) take(now time.Time) bool {
+	level := max(l.emptyAt.Sub(now), 0)
+	if level+jwksPause > jwksBurst*jwksPause {
+		return false
+	}
+	l.emptyAt = now.Add(level + jwksPause)
+	return true
+}

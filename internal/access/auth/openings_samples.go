@@ -1,0 +1,75 @@
+package auth
+
+import "gopush/internal/message"
+
+// sampleName serves as a made-up user ID, and as the end of a made-up key. No configured prefix
+// contains a zero byte, so a prefix followed by sampleName never matches a longer prefix.
+const sampleName = "\x00"
+
+// sampleReader is a made-up client that stands for a group of clients; see Access.Openings.
+type sampleReader struct {
+	description string
+	user        string // empty for an anonymous client
+	proof       message.Proof
+	key         sampleKey // the key that the client wants to read
+}
+
+// sampleKey is the form of a made-up key. The examples are for the prefix "chat", and N stands for
+// sampleName.
+type sampleKey uint8
+
+const (
+	plainKey            sampleKey = iota // chatN
+	keyOfOwner                           // chatN#owner
+	privateKey                           // $chatN
+	unknownNamespaceKey                  // chatN: if the separator of namespaces was ":"
+)
+
+// sampleReaders lists the widest groups first. It is never changed.
+var sampleReaders = [...]sampleReader{
+	{description: "every client"},
+	{description: "every user", user: "other"},
+	{description: "clients with a token for the key", user: "other", proof: message.TokenProof},
+	{description: "the user whose personal key it is", user: sampleName},
+	{description: "every user, in keys whose namespace does not exist", user: "other", key: unknownNamespaceKey},
+	{description: "other users than those that a key names after #", user: "other", key: keyOfOwner},
+	{description: "the users that a key names after #", user: "owner", key: keyOfOwner},
+	{description: "clients without a token, in keys that begin with $", user: "other", key: privateKey},
+}
+
+// build returns the key of the form k for a prefix.
+func (k sampleKey) build(prefix, separator string) string {
+	plain := prefix + sampleName
+	switch k {
+	case keyOfOwner:
+		return plain + "#owner"
+	case privateKey:
+		return privateMarker + plain
+	case unknownNamespaceKey:
+		return plain + separator
+	}
+	return plain
+}
+
+// gain returns how well s can read the keys of prefix after a change of settings, if that is better
+// than before on any protocol. Otherwise it returns unreadable.
+func (s sampleReader) gain(prefix string, before, after *Access) readability {
+	key := s.key.build(prefix, before.Namespaces.Separator())
+
+	// The key "$chatN" has the policy of "chat" only if namespaces have a separator. If it has another
+	// policy, it says nothing about "chat". The empty prefix, however, covers every key.
+	if s.key == privateKey && prefix != "" {
+		if after.Namespaces.For(key) != after.Namespaces.For(prefix) {
+			return unreadable
+		}
+	}
+
+	best := unreadable
+	for _, withRules := range [...]bool{false, true} {
+		q := Query{Key: key, User: s.user, Proof: s.proof, IsConnected: s.user != "", WithRules: withRules}
+		if now := after.readabilityFor(q); now > before.readabilityFor(q) {
+			best = max(best, now)
+		}
+	}
+	return best
+}

@@ -1,0 +1,68 @@
+package auth
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The methods in this file tell who owns the keys of each configured prefix. They find that out by
+// passing a made-up key with the prefix to OwnerOf.
+
+// sampleSuffix turns a prefix into a key that has the policy of this prefix, and names one user.
+const sampleSuffix = sampleName + "#user"
+
+// OwnershipRules returns a text that changes whenever a change of settings may change the results
+// of OwnerOf. It ignores the keys of apps, and is empty if no other key can have an owner.
+func (a *Access) OwnershipRules() string {
+	var rules strings.Builder
+	if a.PersonalPrefix != "" {
+		fmt.Fprintf(&rules, "%q: personal_key_prefix\n", a.PersonalPrefix)
+	}
+	var owned []string // the prefixes whose keys have an owner
+	for prefix, policy := range a.Namespaces.All() {
+		owner, isPersonal := a.OwnerOf(prefix + sampleSuffix)
+		if owner != "" {
+			owned = append(owned, prefix)
+		}
+		// Describe each owned prefix, and each longer prefix within it, because that may be an exception
+		// whose keys are shared. The prefixes come in byte order, so the shorter one is already listed.
+		if hasAnyPrefix(prefix, owned) {
+			fmt.Fprintf(&rules, "%q: %q %t %t %q\n", prefix, owner, isPersonal, policy.IsInbox, a.Namespaces.Separator())
+		}
+	}
+	return rules.String()
+}
+
+// KeptPrefixes returns the prefixes with the setting require_owner whose keys an erasure keeps,
+// even if they name only the erased user. It omits a prefix that begins with a returned one.
+func (a *Access) KeptPrefixes() (prefixes []string) {
+	for prefix, policy := range a.Namespaces.All() {
+		key := prefix + sampleSuffix
+		owner, _ := a.OwnerOf(key)
+		// The key passes require_owner, because it names a user, but it does not belong to that user.
+		isKept := policy.RequiresOwner && owner == "" && !a.LacksOwner(key)
+		if isKept && !hasAnyPrefix(prefix, prefixes) {
+			prefixes = append(prefixes, prefix)
+		}
+	}
+	return prefixes
+}
+
+// KeptKeysWarning returns the warning about the result of KeptPrefixes, or "" if that is empty.
+func KeptKeysWarning(prefixes []string) string {
+	if len(prefixes) == 0 {
+		return ""
+	}
+	var quoted []string
+	for _, prefix := range prefixes {
+		quoted = append(quoted, strconv.Quote(prefix))
+	}
+	return "an erasure keeps the keys that begin with " + strings.Join(quoted, " or ") +
+		", because with require_owner, a key may belong to several users; if each key has one user, set personal = true in its namespace"
+}
+
+func hasAnyPrefix(text string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(text, prefix) })
+}

@@ -1,0 +1,89 @@
+package auth
+
+import (
+	"gopush/internal/message"
+	"gopush/internal/namespace"
+)
+
+// The methods in this file ask Decide about variants of a query: what could the same client do
+// after subscribing, on another protocol, or with a token?
+
+// MayResume reports whether a subscription may begin with stored messages. The query describes the
+// subscriber, and its Action is ignored. The parameter "isRequested" means that the client has
+// made the subscription itself and has asked to resume. The override is the value of force_recovery
+// in the subscription's token or in the answer of a hook, or nil.
+func (a *Access) MayResume(q Query, isRequested bool, override *bool) bool {
+	// A backend can turn resuming on, whatever the namespace says.
+	if override != nil && *override {
+		return true
+	}
+
+	// Without the setting resume, only the setting history can take the right away.
+	mode := a.Namespaces.For(q.Key).Resume
+	history := q.historyOfSubscriber()
+	if mode == namespace.ResumeDefault {
+		return !a.permissionFor(history).LimitsResume || a.Decide(history) == Allowed
+	}
+
+	// A namespace can turn resuming on too, unless a backend has overridden that with "false".
+	if mode == namespace.ResumeAlways && override == nil {
+		return true
+	}
+
+	// Any other client must ask. If the subscribe hook has admitted it, only the hook decides.
+	if !isRequested || q.Proof == message.BackendProof {
+		return false
+	}
+
+	// With ResumeRequested, asking is enough. Otherwise the client needs the right to the history.
+	return mode == namespace.ResumeRequested || a.Decide(history) == Allowed
+}
+
+// DecideAnyProtocol decides whether the client of q could subscribe with at least one protocol. It
+// therefore considers the setting "rules", and the personal key to which the node itself subscribes
+// a client.
+func (a *Access) DecideAnyProtocol(q Query) Verdict {
+	if a.isForOwnPersonalKey(q) && !a.IsSealed(q.Key) {
+		return Allowed
+	}
+	return a.decideWithOrWithoutRules(q)
+}
+
+// decideWithOrWithoutRules returns the better of two verdicts: that for q, and that for the same
+// client on a protocol that follows the setting "rules".
+func (a *Access) decideWithOrWithoutRules(q Query) Verdict {
+	withRules := q
+	withRules.WithRules = true
+	return max(a.Decide(q), a.Decide(withRules))
+}
+
+// isForOwnPersonalKey reports whether the client of q has proved that it is the user whom the node
+// itself subscribes to q.Key.
+func (a *Access) isForOwnPersonalKey(q Query) bool {
+	return a.isSubscribedByServer(q) && q.Proof == message.IdentityProof
+}
+
+// ShowsHistoryToConnection reports whether the client of q could read the history of its key over
+// a connection that identifies itself once. The parameter "isListed" means that the client's
+// credential tells the node to subscribe it to the key. Such a subscription counts as a token.
+func (a *Access) ShowsHistoryToConnection(q Query, isListed bool) bool {
+	q.Action, q.WithRules = History, true
+	if isListed || a.isForOwnPersonalKey(q) {
+		q.Proof, q.IsSubscribed = message.TokenProof, true
+	}
+	return a.Decide(q) == Allowed
+}
+
+// UsesToken reports whether a token for the key of q changes any verdict for that client. It
+// ignores the Action and the Proof of q.
+func (a *Access) UsesToken(q Query) bool {
+	withToken, withoutToken := q, q
+	withToken.Proof = message.TokenProof
+	withoutToken.Proof = message.NoProof
+	for action := range numBasicActions {
+		if a.Decide(withToken.with(action)) != a.Decide(withoutToken.with(action)) {
+			return true
+		}
+	}
+	return false
+}
