@@ -7,8 +7,8 @@ import (
 	"gopush/internal/store"
 )
 
-// An append with an unknown outcome may reach a shared store at any later time. A read that does not
-// find its message therefore proves nothing, until the node has locked the append out:
+// An append with an unknown outcome may reach a shared store at any later time. A read that does
+// not find its message therefore proves nothing, until the node has locked the append out:
 //
 //  1. The append carried the node's generation, a counter in store.Owner, for example 7.
 //  2. The node moves on to generation 8 (advanceGeneration).
@@ -46,8 +46,9 @@ func (k *idClock) noteAbandonedAppend() {
 	k.epoch.abandonedUntil.Store(message.IDAt(k.now().Add(maxAppendDelay)))
 }
 
-// needsClaimToResolve reports whether this node must claim the key of c again, to lock out an append
-// with an unknown outcome. A relay leaves that to the key's owner. The caller holds the bucket's lock.
+// needsClaimToResolve reports whether this node must claim the key of c again, to lock out an
+// append with an unknown outcome. A relay leaves that to the key's owner. The caller holds the
+// bucket's lock.
 func (k *idClock) needsClaimToResolve(c *Channel) bool {
 	return k.epoch != nil && c.state.has(outcomeUnknown) && !c.state.has(relayed)
 }

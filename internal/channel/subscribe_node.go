@@ -7,8 +7,9 @@ import (
 )
 
 // SubscribeNode subscribes another node, the relay, to key. All messages with an ID above highWater
-// will be posted to the sink, which sends them to the relay as its feed. relayHighWater is the ID up
-// to which the relay has already emitted the key's messages. "spare" and "ref" are as in Subscribe.
+// will be posted to the sink, which sends them to the relay as its feed. relayHighWater is the ID
+// up to which the relay has already emitted the key's messages. "spare" and "ref" are as in
+// Subscribe.
 //
 // The relay is not itself counted as a subscriber; pass its number of subscribers to
 // SetRemoteSubscribers. SubscribeNode reads the store, and may block until ctx ends. Each call must
@@ -55,8 +56,8 @@ func (h *Hub) beginEstimatedFeed(c *Channel, sink SinkID) {
 // catchUpWithRelay handles a relay that has emitted higher IDs than the channel knows. The caller
 // holds the bucket's lock, and must wake the loaders.
 func (h *Hub) catchUpWithRelay(at location, relayHighWater int64) {
-	// New IDs must be above the relay's, or it would skip them. But an ID that a push has chosen far
-	// ahead of the clock must not move the IDs of the bucket's other keys there.
+	// New IDs must be above the relay's, or it would skip them. But an ID that a push has chosen
+	// far ahead of the clock must not move the IDs of the bucket's other keys there.
 	capped := min(relayHighWater, h.clock.clusterUpperBound())
 	at.bucket.lastID = max(at.bucket.lastID, capped)
 
