@@ -27,13 +27,15 @@ func RunWithGrantedTimeout(t *testing.T, k Kind, granted time.Duration) {
 func (g *group) wantStablePeriod(members []*member, period time.Duration) {
 	g.t.Helper()
 	started := time.Now()
-	for since, counts := started, reportCounts(members); time.Since(since) < period; time.Sleep(5 * time.Millisecond) {
+	stableSince, counts := started, reportCounts(members)
+	for time.Since(stableSince) < period {
 		if err := checkStable(members, counts); err != nil {
 			if time.Since(started) > testTimeout {
 				g.t.Fatalf("the registry was never stable for %v while the server was up: %v", period, err)
 			}
-			since, counts = time.Now(), reportCounts(members)
+			stableSince, counts = time.Now(), reportCounts(members)
 		}
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 

@@ -26,12 +26,13 @@ type group struct {
 	server  *server.Server // the registry's server; may be nil
 	prefix  string
 	timeout time.Duration // the default session timeout of new members
-	opened  int
+	opened  int           // the number of processes so far, from which each gets its own address and weight
 	changed chan struct{} // signals that a member got a report; capacity 1
 	members []*member
 }
 
-// member is a process of a group.
+// member is a process of a group. Its registry reaches the server through proxies, and passes it
+// reports: each report is the list of all nodes that serve.
 type member struct {
 	cluster.Registry
 	g       *group
@@ -61,6 +62,25 @@ func (g *group) joinWithShortSession(name string) *member {
 	m := g.openWith(name, g.kind.Timeout, 1)
 	m.join()
 	return m
+}
+
+// startJoined starts processes that join, and returns them when they see each other.
+func (g *group) startJoined(names ...string) (joined []*member) {
+	g.t.Helper()
+	for _, name := range names {
+		m := g.open(name)
+		m.join()
+		joined = append(joined, m)
+	}
+	g.waitFor(func() error {
+		for _, m := range joined {
+			if nodes, _ := m.lastReport(); !containsAll(nodes, names) {
+				return fmt.Errorf("%s got the report %+v, want %q among them", m.node.Name, nodes, names)
+			}
+		}
+		return nil
+	})
+	return joined
 }
 
 // openWith is like open, but sets the session timeout and the number of server addresses. Each
@@ -240,6 +260,18 @@ func (g *group) wantAlwaysReported(members []*member, counts []int, names ...str
 	}
 }
 
+// wantNeverReported checks that the named node was in no report that the given members have received.
+func (g *group) wantNeverReported(members []*member, name string) {
+	g.t.Helper()
+	for _, m := range members {
+		for _, nodes := range m.reportsSince(0) {
+			if containsAll(nodes, []string{name}) {
+				g.t.Errorf("%s got the report %+v, want it without %s", m.node.Name, nodes, name)
+			}
+		}
+	}
+}
+
 // wantNoReports checks that the given members have received no report since reportCounts returned
 // the given counts.
 func (g *group) wantNoReports(members []*member, counts []int) {
@@ -254,25 +286,6 @@ func (g *group) wantNoReports(members []*member, counts []int) {
 // Logger returns a logger that writes to the test's output.
 func Logger(t testing.TB) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
-}
-
-// startJoined starts processes that join, and returns them when they see each other.
-func (g *group) startJoined(names ...string) (joined []*member) {
-	g.t.Helper()
-	for _, name := range names {
-		m := g.open(name)
-		m.join()
-		joined = append(joined, m)
-	}
-	g.waitFor(func() error {
-		for _, m := range joined {
-			if nodes, _ := m.lastReport(); !containsAll(nodes, names) {
-				return fmt.Errorf("%s got the report %+v, want %q among them", m.node.Name, nodes, names)
-			}
-		}
-		return nil
-	})
-	return joined
 }
 
 func containsAll(nodes []cluster.Node, names []string) bool {

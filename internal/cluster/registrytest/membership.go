@@ -14,25 +14,28 @@ import (
 func testJoinAndLeave(t *testing.T, g *group) {
 	a, b, c := g.open("n1"), g.open("n2"), g.open("n3")
 	all := []*member{a, b, c}
-	g.wantReported(all, nil)
+	g.wantReported(all, serving{})
 	for i, m := range all {
 		m.join()
 		g.wantReported(all, all[:i+1])
 	}
+
 	for i, m := range all {
 		m.leave()
-		late := g.open(fmt.Sprint("late", i)) // a new process must never see the node that has left
-		g.wantReported([]*member{late}, all[i+1:])
+		remaining := serving(all[i+1:])
+		late := g.open(fmt.Sprint("late", i)) // A new process must never see the node that has left.
+		g.wantReported([]*member{late}, remaining)
 		if _, count := late.lastReport(); count != 1 {
 			t.Errorf("a process started after Leave of %s got the reports %+v, want only the final one", m.node.Name, late.reportsSince(0))
 		}
-		g.wantReported(all, all[i+1:])
+		g.wantReported(all, remaining)
 	}
+
 	b.join()
 	g.wantReported(all, serving{b})
 	b.leave()
 	b.leave() // a second Leave is harmless
-	g.wantReported(all, nil)
+	g.wantReported(all, serving{})
 }
 
 func testKill(_ *testing.T, g *group) {
@@ -54,37 +57,43 @@ func (g *group) wantRemovalAfterSession(members []*member, timeout time.Duration
 	}
 }
 
-func testStandby(t *testing.T, g *group) {
+// testStandby starts three processes of the node n1, which must serve in the order of their joins.
+func testStandby(_ *testing.T, g *group) {
 	first := g.joinWithShortSession("n1")
 	second, third := g.open("n1"), g.open("n1")
 	watcher := g.startJoined("n2")[0]
 	second.join()
 	third.join()
-	all := []*member{first, second, third, watcher}
-	g.wantReported(all, serving{first, watcher})
-	before := reportCounts(all)
+	g.wantReported([]*member{first, second, third, watcher}, serving{first, watcher})
+
+	survivors := []*member{second, third, watcher}
+	before := reportCounts(survivors)
 	first.kill()
-	g.wantReported(all[1:], serving{second, watcher})
+	g.wantReported(survivors, serving{second, watcher})
 	second.leave()
-	g.wantReported(all[1:], serving{third, watcher})
-	second.join()
-	again := g.startJoined("n3")[0]
-	g.wantReported(all[1:], serving{third, watcher, again})
-	g.wantAlwaysReported(all[1:], before[1:], "n1", "n2")
+	g.wantReported(survivors, serving{third, watcher})
+
+	second.join()                  // It now waits behind the third.
+	last := g.startJoined("n3")[0] // A member that sees n3 has also seen that join.
+	g.wantReported(survivors, serving{third, watcher, last})
+	g.wantAlwaysReported(survivors, before, "n1", "n2")
 }
 
-func testLostSession(t *testing.T, g *group) {
+func testLostSession(_ *testing.T, g *group) {
 	other, lost := g.startJoined("n2")[0], g.joinWithShortSession("n1")
 	all := []*member{lost, other}
 	g.wantReported(all, all)
-	before := reportCounts(all)
+	before := reportCounts([]*member{lost})
+
 	lost.proxy.Freeze()
-	g.wantReported(all[1:], serving{other})
-	g.wantHealth(all[:1], false)
+	g.wantReported([]*member{other}, serving{other})
+	g.wantHealth([]*member{lost}, false)
+
 	lost.proxy.Thaw()
 	g.wantReported(all, all)
 	g.wantHealth(all, true)
-	g.wantAlwaysReported(all[:1], before[:1], "n1")
+	g.wantAlwaysReported([]*member{lost}, before, "n1")
+
 	lost.leave()
 	g.wantReported(all, serving{other})
 }
@@ -119,8 +128,10 @@ func testServerFailover(_ *testing.T, g *group) {
 	cut, frozen := g.openWith("n1", timeout, addresses), g.openWith("n2", timeout, addresses)
 	cut.join()
 	frozen.join()
-	all := []*member{cut, frozen, g.startJoined("n3")[0]}
+	watcher := g.startJoined("n3")[0]
+	all := []*member{cut, frozen, watcher}
 	g.wantReported(all, all)
+
 	before := reportCounts(all)
 	for i := range addresses {
 		cut.proxies[i].Cut()
@@ -132,42 +143,46 @@ func testServerFailover(_ *testing.T, g *group) {
 		frozen.proxies[i].Thaw()
 	}
 	g.wantNoReports(all, before)
+
 	cut.leave()
 	frozen.leave()
-	g.wantReported(all, all[2:])
+	g.wantReported(all, serving{watcher})
 }
 
-func testDelayedWatch(t *testing.T, g *group) {
-	all := g.startJoined("n1", "n2")
-	late := all[1]
+// testDelayedWatch makes changes while one process gets the server's data late.
+func testDelayedWatch(_ *testing.T, g *group) {
+	watchers := g.startJoined("n1", "n2")
+	prompt, late := watchers[0], watchers[1]
 	late.proxy.Delay(g.kind.Timeout / 8)
-	others := append(g.startJoined("n3"), g.joinWithShortSession("n4"))
-	others[0].leave()
-	others[0].join()
-	g.wantReported(append(all, others...), append(all, others...))
-	others[1].kill()
-	g.wantReported(append(all, others[0]), append(all, others[0]))
-	late.proxy.Delay(0)
-	others[0].leave()
+
+	returner, victim := g.startJoined("n3")[0], g.joinWithShortSession("n4")
+	returner.leave()
+	returner.join()
+	all := []*member{prompt, late, returner, victim}
 	g.wantReported(all, all)
+
+	victim.kill()
+	survivors := []*member{prompt, late, returner}
+	g.wantReported(survivors, survivors)
+
+	late.proxy.Delay(0)
+	returner.leave()
+	g.wantReported(watchers, watchers)
 }
 
 func testTwoPrefixes(t *testing.T, g *group) {
-	other := newGroup(t, g.kind, g.server, g.prefix+"/below")
-	all, others := g.startJoined("n1", "n2"), other.startJoined("n1", "n3")
-	g.wantReported(all, all)
-	other.wantReported(others, others)
-	all[0].leave()
-	others[1].leave()
-	g.wantReported(all, all[1:])
-	other.wantReported(others, others[:1])
-	for _, m := range all {
-		for _, nodes := range m.reportsSince(0) {
-			if len(nodes) > 0 && nodes[len(nodes)-1].Name == "n3" {
-				t.Errorf("%s got the report %+v, want none of another prefix", m.node.Name, nodes)
-			}
-		}
-	}
+	below := newGroup(t, g.kind, g.server, g.prefix+"/below")
+	ours, theirs := g.startJoined("n1", "n2"), below.startJoined("n1", "n3")
+	g.wantReported(ours, ours)
+	below.wantReported(theirs, theirs)
+
+	ourN1, ourN2 := ours[0], ours[1]
+	theirN1, theirN3 := theirs[0], theirs[1]
+	ourN1.leave()
+	theirN3.leave()
+	g.wantReported(ours, serving{ourN2})
+	below.wantReported(theirs, serving{theirN1})
+	g.wantNeverReported(ours, "n3")
 }
 
 func testInvalidEntries(t *testing.T, g *group) {
@@ -188,14 +203,13 @@ func testCancelledJoin(t *testing.T, g *group) {
 	if err := m.Join(ctx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("Join without a server = %v, want %v", err, context.DeadlineExceeded)
 	}
+
 	m.proxy.Restore()
-	all := append([]*member{m, watcher}, g.startJoined("n3")...)
-	g.wantReported(all, all[1:])
-	for _, nodes := range watcher.reportsSince(0) {
-		if containsAll(nodes, []string{"n1"}) {
-			t.Errorf("got the report %+v, want it without the cancelled join", nodes)
-		}
-	}
+	last := g.startJoined("n3")[0]
+	all := []*member{m, watcher, last}
+	g.wantReported(all, serving{watcher, last})
+	g.wantNeverReported([]*member{watcher}, "n1")
+
 	m.join()
 	g.wantReported(all, all)
 }

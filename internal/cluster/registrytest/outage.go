@@ -9,58 +9,68 @@ import (
 func (g *group) outageDuration() time.Duration { return g.kind.Timeout * 2 }
 
 func testServerOutage(t *testing.T, g *group) {
-	all := append(g.startJoined("n1", "n2"), g.startJoined("n3")...)
-	g.wantReported(all, all)
-	before := reportCounts(all)
+	old := append(g.startJoined("n1", "n2"), g.startJoined("n3")...)
+	g.wantReported(old, old)
+	before := reportCounts(old)
+
 	g.server.Kill()
-	g.wantHealth(all, false)
-	g.waitOutOutage(all, before)
+	g.wantHealth(old, false)
+	g.waitOutOutage(old, before)
 	g.server.MustRestart()
-	g.wantHealth(all, true)
-	all = append(all, g.startJoined("n4")...)
+	g.wantHealth(old, true)
+
+	late := g.startJoined("n4")[0]
+	all := append([]*member{late}, old...)
 	g.wantReported(all, all)
-	g.wantAlwaysReported(all[:3], before, "n1", "n2", "n3")
-	all[0].leave()
-	g.wantReported(all, all[1:])
+	g.wantAlwaysReported(old, before, "n1", "n2", "n3")
+
+	old[0].leave()
+	g.wantReported(all, serving{late, old[1], old[2]})
 }
 
 func testServerPause(t *testing.T, g *group) {
-	all := g.startJoined("n1", "n2", "n3")
-	before := reportCounts(all)
+	old := g.startJoined("n1", "n2", "n3")
+	before := reportCounts(old)
+
 	g.server.Pause()
-	g.wantHealth(all, false)
-	g.waitOutOutage(all, before)
+	g.wantHealth(old, false)
+	g.waitOutOutage(old, before)
 	g.server.Resume()
-	g.wantHealth(all, true)
-	all = append(all, g.startJoined("n4")...)
+	g.wantHealth(old, true)
+
+	all := append(g.startJoined("n4"), old...)
 	g.wantReported(all, all)
-	g.wantAlwaysReported(all[:3], before, "n1", "n2", "n3")
+	g.wantAlwaysReported(old, before, "n1", "n2", "n3")
 }
 
-func testKillDuringOutage(t *testing.T, g *group) {
+func testKillDuringOutage(_ *testing.T, g *group) {
 	all := g.startJoined("n1", "n2", "n3")
+	victim, survivors := all[0], all[1:]
+
 	g.server.Kill()
-	all[0].kill()
-	g.waitOutOutage(all[1:], reportCounts(all[1:]))
+	victim.kill()
+	g.waitOutOutage(survivors, reportCounts(survivors))
 	g.server.MustRestart()
-	g.wantReported(all[1:], all[1:])
+	g.wantReported(survivors, survivors)
 }
 
 func testServerDataLoss(t *testing.T, g *group) {
-	all := g.startJoined("n1", "n2")
-	before := reportCounts(all)
+	old := g.startJoined("n1", "n2")
+	before := reportCounts(old)
+
 	if g.kind.LoseData != nil {
 		g.kind.LoseData(g.prefix)
 	} else {
 		g.server.Kill()
 		g.server.Wipe()
-		g.wantHealth(all, false)
+		g.wantHealth(old, false)
 		g.server.MustRestart()
 	}
-	g.wantHealth(all, true)
-	all = append(all, g.startJoined("n3")...)
+	g.wantHealth(old, true)
+
+	all := append(g.startJoined("n3"), old...)
 	g.wantReported(all, all)
-	g.wantAlwaysReported(all[:2], before, "n1", "n2")
+	g.wantAlwaysReported(old, before, "n1", "n2")
 }
 
 // waitOutOutage sleeps for outageDuration. It then checks that the given members have received no

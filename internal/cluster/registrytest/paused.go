@@ -23,15 +23,17 @@ const processVariable = "GOPUSH_REGISTRYTEST_PROCESS"
 // means that a test has started this binary as a child process. If so, it first registers a node
 // and keeps it registered until standard input ends.
 func runAsChildProcess(t *testing.T, k Kind) bool {
-	what := strings.Fields(os.Getenv(processVariable))
-	if len(what) != 3 {
+	words := strings.Fields(os.Getenv(processVariable))
+	if len(words) != 3 {
 		return false
 	}
+	addr, prefix, name := words[0], words[1], words[2]
+
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	r := k.Open(t, what[:1], what[1], k.Timeout, processNode(what[2]))
+	r := k.Open(t, []string{addr}, prefix, k.Timeout, processNode(name))
 	running.Go(func() { r.Run(ctx, func([]cluster.Node) {}) })
 	if err := r.Join(ctx); err != nil {
 		t.Fatal(err)
@@ -49,7 +51,10 @@ func processNode(name string) cluster.Node {
 // virtual machine is migrated.
 func testPausedProcess(t *testing.T, g *group) {
 	watcher := g.startJoined("n2")[0]
-	cmd := exec.Command(os.Args[0], "-test.run=^"+strings.SplitN(t.Name(), "/", 2)[0]+"$")
+
+	// The child is this binary. It runs the same top-level test, which ends in runAsChildProcess.
+	topLevelTest, _, _ := strings.Cut(t.Name(), "/")
+	cmd := exec.Command(os.Args[0], "-test.run=^"+topLevelTest+"$")
 	cmd.Env = append(os.Environ(), processVariable+"="+strings.Join([]string{g.server.Addr, g.prefix, "n1"}, " "))
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -57,6 +62,7 @@ func testPausedProcess(t *testing.T, g *group) {
 	}
 	process := server.Launch(t, cmd)
 	t.Cleanup(func() { stdin.Close() })
+
 	both := serving{&member{node: processNode("n1")}, watcher}
 	for range 2 {
 		g.wantReported([]*member{watcher}, both)
