@@ -63,21 +63,25 @@ type dataHistory struct {
 
 // since returns the ID up to which a key may have had messages of which Redis has no trace left.
 // The store reports this ID as Info.Since for keys that it does not find in Redis.
-func (r *dataHistory) since(now time.Time) int64 {
-	return max(r.created, r.evictedUpTo, message.IDAt(now.Add(-retention)))
+func (h *dataHistory) since(now time.Time) int64 {
+	return max(h.created, h.evictedUpTo, message.IDAt(now.Add(-retention)))
 }
 
-// formatSince returns, as a script argument, the ID up to which Redis may have lost messages. If a
-// master has an eviction policy, it appends an upper bound for all message IDs, and the last known
-// eviction counters of the masters. With the counters, the function "began" in lua/record.lua
-// detects a newer eviction. It then treats all IDs up to the upper bound as possibly lost.
+// formatSince returns the ID up to which Redis may have lost messages, as a script argument. Each ID in
+// it has 19 digits:
+//
+//	SINCE                    if no master has an eviction policy
+//	SINCEBOUND STATE STATE…  otherwise
+//
+// Each STATE has the last known eviction counter of a master. If a script finds that the counter of its
+// server has risen, it uses BOUND, which is above all message IDs, in place of SINCE.
 func (d *dataTracker) formatSince(now time.Time) string {
-	r := d.history.Load()
-	since := formatID(r.since(now))
-	if r.masterStates == "" {
+	h := d.history.Load()
+	since := formatID(h.since(now))
+	if h.masterStates == "" {
 		return since
 	}
-	return since + formatID(d.idUpperBound(now)) + r.masterStates
+	return since + formatID(d.idUpperBound(now)) + h.masterStates
 }
 
 // timeArgs returns the first two arguments of every script that includes record.lua: the current
@@ -91,10 +95,8 @@ func (d *dataTracker) timeArgs() []string {
 // raiseKnownLimit records that some node may assign message IDs up to the given limit.
 func (d *dataTracker) raiseKnownLimit(limit int64) { parallel.Raise(&d.knownLimit, limit) }
 
-// idUpperBound returns an upper bound for the message IDs that any node has assigned. IDs normally
-// follow the clock, but the bound may be far ahead of it. The reason is that Redis can also evict
-// the saved limits up to which the nodes may assign IDs. After each such eviction, the nodes skip
-// to IDs above all earlier limits.
+// idUpperBound returns an upper bound for the message IDs that any node has assigned. It can be far
+// ahead of the clock: whenever Redis evicts the nodes' saved limits, they skip to IDs above all of them.
 func (d *dataTracker) idUpperBound(now time.Time) int64 {
 	return d.highestID(now) + int64(maxLimitAdvance/message.IDTick)
 }
@@ -127,43 +129,54 @@ func (d *dataTracker) Identity() string {
 
 // Created implements store.Dated.
 func (d *dataTracker) Created() int64 {
-	if r := d.history.Load(); r != nil {
-		return max(r.created, d.LastLoss().UpTo)
+	if h := d.history.Load(); h != nil {
+		return max(h.created, d.LastLoss().UpTo)
 	}
 	return 0
 }
 
-// applyFormat updates d from the fields of the format entry. The reply contains, in order:
-//
-//   - the version of the data layout
-//   - the time when the data was created
-//   - the random ID that Identity returns; empty in old data, until a newer node writes it
-//   - an upper bound for the IDs of evicted messages
-//   - the highest message ID that any node may assign
-//
-// The last parameter is the result of masterStates.joinStates, which is kept for later script
-// calls.
+// applyFormat updates d from a reply with the fields of the format entry. The argument masterStates
+// becomes dataHistory.masterStates.
 func (d *dataTracker) applyFormat(reply rueidis.RedisMessage, masterStates string) error {
-	values, err := reply.AsStrSlice()
-	if err != nil || len(values) != 5 {
-		return fmt.Errorf("%s is not gopush's (%v): use another redis.prefix", d.keyspace.formatName(), err)
+	entry, err := d.keyspace.parseFormatEntry(reply)
+	if err != nil {
+		return err
 	}
-	if values[0] != strconv.Itoa(formatVersion) {
-		return fmt.Errorf("what has the prefix %q has format %s, this gopush knows format %d: use the gopush that wrote it, or another redis.prefix",
-			d.keyspace.prefix, values[0], formatVersion)
-	}
-	created, errCreated := parseID(values[1])
-	evicted, errEvicted := parseID(values[3])
-	limit, errLimit := parseID(values[4])
-	if err := cmp.Or(errCreated, errors.Join(errEvicted, errLimit)); err != nil {
-		return fmt.Errorf("%s is not gopush's: %w", d.keyspace.formatName(), err)
-	}
-	d.raiseKnownLimit(limit)
-	d.identity.Store(&values[2])
-	before := d.history.Swap(&dataHistory{created, evicted, masterStates})
-	wasEmptied := before != nil && before.created != created
+	d.raiseKnownLimit(entry.idLimit)
+	d.identity.Store(&entry.identity)
+
+	before := d.history.Swap(&dataHistory{entry.created, entry.evictedUpTo, masterStates})
+	wasEmptied := before != nil && before.created != entry.created
 	if wasEmptied {
-		d.log.Warn("redis lost what was stored", "since", message.IDTime(created))
+		d.log.Warn("redis lost what was stored", "since", message.IDTime(entry.created))
 	}
 	return nil
+}
+
+// formatEntry holds the fields of the format entry. A reply has the version of the data layout, and then
+// these fields in order.
+type formatEntry struct {
+	created     int64  // see dataHistory
+	identity    string // see Identity; empty in old data, until a newer node writes it
+	evictedUpTo int64  // see dataHistory
+	idLimit     int64  // the highest message ID that any node may assign
+}
+
+func (k keyspace) parseFormatEntry(reply rueidis.RedisMessage) (formatEntry, error) {
+	values, err := reply.AsStrSlice()
+	if err != nil || len(values) != 5 {
+		return formatEntry{}, fmt.Errorf("%s is not gopush's (%v): use another redis.prefix", k.formatName(), err)
+	}
+	if version := values[0]; version != strconv.Itoa(formatVersion) {
+		return formatEntry{}, fmt.Errorf("what has the prefix %q has format %s, this gopush knows format %d: use the gopush that wrote it, or another redis.prefix",
+			k.prefix, version, formatVersion)
+	}
+
+	created, errCreated := parseID(values[1])
+	evictedUpTo, errEvicted := parseID(values[3])
+	idLimit, errLimit := parseID(values[4])
+	if err := cmp.Or(errCreated, errors.Join(errEvicted, errLimit)); err != nil {
+		return formatEntry{}, fmt.Errorf("%s is not gopush's: %w", k.formatName(), err)
+	}
+	return formatEntry{created, values[2], evictedUpTo, idLimit}, nil
 }

@@ -19,9 +19,12 @@ import (
 // the shutdown. It is therefore trusted only once, only for a short time, and only if Redis shows
 // no trace of another node.
 //
-// If Redis stops within a second after a write, no checkpoint covers that write, and the node saves
-// nothing. Even "appendfsync always" does not prove that Redis comes back with its latest files.
-// Only a checkpoint with every write would, and every push would pay for it.
+//	each check:  describeStop ─> g.stop
+//	shutdown:    g.stop ─> saveLastStop ─> lastStopFile
+//	next start:  lastStopFile ─> useLastStop ─> clues.rebooted
+//
+// If Redis stops first, the node's last writes may have no checkpoint after them. The node then saves
+// nothing, because no setting of Redis proves that it comes back with its latest files.
 
 // succeedScript makes a process the successor of one that has stopped; see takeOverFrom.
 var succeedScript = newScript("allow-oom", false, []string{"succeed"})
@@ -84,18 +87,22 @@ func (g *guard) saveLastStop(dir string) {
 	}
 	stop := *seen
 	stop.IDLimit = g.data.highestID(g.now())
-	text, err := json.Marshal(stop)
-	if err == nil {
-		err = os.MkdirAll(dir, 0o700)
-	}
-	if err == nil {
-		// The file needs no sync. If it is missing or damaged, the node merely assumes that a
-		// restarted Redis has lost data.
-		err = os.WriteFile(filepath.Join(dir, lastStopFile), text, 0o600)
-	}
-	if err != nil {
+	if err := writeLastStop(dir, stop); err != nil {
 		g.log.Info("this node cannot keep its last checkpoint: if redis restarts before the node does, clients get gap notices", "err", err)
 	}
+}
+
+// writeLastStop writes lastStopFile in dir. The file needs no sync: if it is missing or damaged, the
+// node merely assumes that a restarted Redis has lost data.
+func writeLastStop(dir string, stop lastStop) error {
+	text, err := json.Marshal(stop)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(dir, lastStopFile), text, 0o600)
 }
 
 // refreshStop tries to make g.stop cover the node's latest writes. That takes two checks, each of
@@ -120,13 +127,63 @@ func (g *guard) refreshStop() {
 // useLastStop makes the guard accept the masters that have the checkpoints in the lastStopFile of
 // dir. It must be called before the first check.
 func (g *guard) useLastStop(ctx context.Context, dir string) {
-	stop, err := takeLastStop(dir)
-	if err == nil {
-		g.rebooted, err = g.verifyLastStop(ctx, stop)
-	}
+	rebooted, err := g.continueFromLastStop(ctx, dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		g.log.Info("the checkpoint of this node's last stop does not count", "file", filepath.Join(dir, lastStopFile), "reason", err)
 	}
+	g.clues.rebooted = rebooted
+}
+
+// continueFromLastStop makes this process the successor of the one that wrote lastStopFile. It returns
+// the masters that have restarted since then, and have lost nothing. It fails if the file proves nothing.
+func (g *guard) continueFromLastStop(ctx context.Context, dir string) (rebooted serverIDs, err error) {
+	stop, err := takeLastStop(dir)
+	if err != nil {
+		return nil, err
+	}
+	if stop.Version != lastStopVersion {
+		return nil, errors.New("the file has an unknown format")
+	}
+	if age := g.now().Sub(stop.Time); age < 0 || age > maxLastStopAge {
+		return nil, fmt.Errorf("it is not from the last %.0f minutes", maxLastStopAge.Minutes())
+	}
+
+	checkpointName := func(tag string) string { return g.keyspace.checkpointName(tag, stop.Node) }
+	shards, err := g.redis.surveyShards(ctx, checkpointName)
+	if err != nil {
+		return nil, err
+	}
+	if !shards.hasCheckpoints(stop.Checkpoints) {
+		return nil, errors.New("redis lacks it")
+	}
+	// A new master that was already running before the stop has not restarted, but has been promoted.
+	rebooted = shards.mastersStartedWithin(g.now().Sub(stop.Time))
+
+	if err := g.takeOverFrom(ctx, stop); err != nil {
+		return nil, err
+	}
+	return rebooted, nil
+}
+
+// hasCheckpoints reports whether all shards have answered, and each has reached its saved checkpoint.
+func (v survey) hasCheckpoints(saved map[string]int64) bool {
+	found := map[string]int64{}
+	for _, s := range v {
+		found[s.tag] = s.checkpoint
+	}
+	covers := func(got, want int64) bool { return want > 0 && got >= want }
+	return v.isComplete() && maps.EqualFunc(found, saved, covers)
+}
+
+// mastersStartedWithin returns the masters that have run for at most the given time.
+func (v survey) mastersStartedWithin(d time.Duration) (ids serverIDs) {
+	const rounding = time.Second // Redis reports its uptime in whole seconds.
+	for _, s := range v {
+		if !s.server.isReplica && s.server.uptime <= d+rounding {
+			ids = append(ids, s.server.id())
+		}
+	}
+	return ids
 }
 
 // takeLastStop reads and removes the lastStopFile of dir.
@@ -146,43 +203,6 @@ func emptyFile(name string) error {
 		return err
 	}
 	return errors.Join(file.Sync(), file.Close())
-}
-
-// verifyLastStop returns the masters that have restarted since the stop, and have lost nothing. It
-// fails if the file proves nothing. On success, this process has taken over from the stopped one.
-func (g *guard) verifyLastStop(ctx context.Context, stop lastStop) (rebooted serverIDs, err error) {
-	if stop.Version != lastStopVersion {
-		return nil, errors.New("the file has an unknown format")
-	}
-	if age := g.now().Sub(stop.Time); age < 0 || age > maxLastStopAge {
-		return nil, fmt.Errorf("it is not from the last %.0f minutes", maxLastStopAge.Minutes())
-	}
-	shards, err := g.redis.surveyShards(ctx, func(tag string) string { return g.keyspace.checkpointName(tag, stop.Node) })
-	if err != nil {
-		return nil, err
-	}
-	found := map[string]int64{}
-	for _, s := range shards {
-		found[s.tag] = s.checkpoint
-		// A server that was already running before the node stopped has not restarted, so it can be
-		// a new master only through a failover. The extra second allows for Redis rounding its
-		// uptime.
-		hasRestarted := s.server.uptime <= g.now().Sub(stop.Time)+time.Second
-		if hasRestarted && !s.server.isReplica {
-			rebooted = append(rebooted, s.server.id())
-		}
-	}
-	// A shard that has not answered counts as one that lacks its checkpoint.
-	covers := func(got, want int64) bool { return want > 0 && got >= want }
-	hasCheckpoints := shards.isComplete() && maps.EqualFunc(found, stop.Checkpoints, covers)
-	if !hasCheckpoints {
-		return nil, errors.New("redis lacks it")
-	}
-
-	if err := g.takeOverFrom(ctx, stop); err != nil {
-		return nil, err
-	}
-	return rebooted, nil
 }
 
 // takeOverFrom checks that no other node has run since the stop: the stopped node is the only

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -48,12 +49,39 @@ type verdict struct {
 	isWaiting bool   // the other shards wait for a confirmation
 }
 
+func (v verdict) hasNewLoss() bool { return v.cause != "" }
+
 // evidence is what a node knows about the data, besides the state of the servers.
 type evidence struct {
 	stored     term
 	lacksWrite bool // Redis lacks a write of this node, and no recorded loss covers it
 	confirmed  confirmations
 }
+
+// certainCause returns the cause of a loss that is known for certain, or "".
+func (e evidence) certainCause() string {
+	switch {
+	case e.lacksWrite:
+		return causeMissingWrite
+	case e.stored.isLossDeclared:
+		return causeDeclared
+	}
+	return ""
+}
+
+// clues help a node to judge the servers of one restart or failover. They must not count for the next
+// one, so the guard drops them as soon as no server waits for a confirmation.
+type clues struct {
+	waits map[string]serverWait // the waits for unconfirmed servers, by their IDs
+	// rebooted lists the masters that restarted without losing data while this node was stopped;
+	// see laststop.go.
+	rebooted serverIDs
+	// formerMasters stands in for the term in data of versions before 0.6.0. It is the field "masters"
+	// of the format entry (see dataTracker), as it was before this node started.
+	formerMasters string
+}
+
+func newClues() clues { return clues{waits: map[string]serverWait{}} }
 
 // A finding says what a node has found out about the server of one shard.
 type finding int
@@ -67,39 +95,31 @@ const (
 )
 
 // judge decides whether Redis may have lost data that no recorded loss covers.
-func (g *guard) judge(ctx context.Context, shards survey, e evidence) (v verdict) {
-	var waiting survey
+func (g *guard) judge(ctx context.Context, shards survey, e evidence) verdict {
+	var decided, waiting survey
+	precaution := "" // the cause of a loss that is merely possible
 	for _, s := range shards {
 		switch g.examine(ctx, &s, e) {
 		case isSound:
-			v.accepted = append(v.accepted, s)
-		case isNoMaster:
+			decided = append(decided, s)
+		case hadNoWitness:
+			decided = append(decided, s)
+			precaution = causeUnwatched
+		case hasSilentNode:
+			decided = append(decided, s)
+			precaution = causeSilentNode
 		case awaitsNodes:
 			waiting = append(waiting, s)
-		case hadNoWitness:
-			v.accepted = append(v.accepted, s)
-			v.cause = causeUnwatched
-		case hasSilentNode:
-			v.accepted = append(v.accepted, s)
-			v.cause = causeSilentNode
+		case isNoMaster: // It is neither accepted nor awaited.
 		}
 	}
 
-	// A certain cause replaces a precaution.
-	switch {
-	case e.lacksWrite:
-		v.cause = causeMissingWrite
-	case e.stored.isLossDeclared:
-		v.cause = causeDeclared
-	}
-
-	if v.cause == "" {
-		v.isWaiting = len(waiting) > 0
-		return v
+	cause := cmp.Or(e.certainCause(), precaution)
+	if cause == "" {
+		return verdict{accepted: decided, isWaiting: len(waiting) > 0}
 	}
 	// A loss applies to all shards, so a confirmation would gain nothing.
-	v.accepted = append(v.accepted, waiting...)
-	return v
+	return verdict{accepted: append(decided, waiting...), cause: cause}
 }
 
 // examine applies the first rule that fits the server of s. It counts the time for which the server
@@ -115,7 +135,7 @@ func (g *guard) examine(ctx context.Context, s *shard, e evidence) finding {
 	}
 
 	// The server has the checkpoints of this node's last stop.
-	if slices.Contains(g.rebooted, m.id()) {
+	if slices.Contains(g.clues.rebooted, m.id()) {
 		return isSound
 	}
 	// The server has replaced no other, so it had nothing to lose.
@@ -128,7 +148,7 @@ func (g *guard) examine(ctx context.Context, s *shard, e evidence) finding {
 		return isSound
 	}
 
-	if g.countWait(m) < waitFor(hasWatched) {
+	if g.clues.countWait(m) < waitFor(hasWatched) {
 		return awaitsNodes
 	}
 	if !hasWatched {
@@ -147,7 +167,7 @@ func (g *guard) isFirstServer(s *shard, stored term) bool {
 		return false
 	}
 	// Old data has no term, but may name its masters in formerMasters.
-	return g.formerMasters == "" || strings.Contains(g.formerMasters, s.server.runID)
+	return g.clues.formerMasters == "" || strings.Contains(g.clues.formerMasters, s.server.runID)
 }
 
 // isAddedShard reports whether m has joined a Redis Cluster without replacing any master.
@@ -189,13 +209,13 @@ type serverWait struct {
 // countWait adds the time since its last call to the wait for m, and returns the total. A long pause
 // between two calls hardly counts, because it usually means that Redis did not answer, and then no
 // other node could confirm the server either.
-func (g *guard) countWait(m *masterState) time.Duration {
-	wait, hasBegun := g.waits[m.id()]
+func (c *clues) countWait(m *masterState) time.Duration {
+	wait, hasBegun := c.waits[m.id()]
 	if hasBegun {
 		wait.elapsed += min(time.Since(wait.lastCheck), probeInterval)
 	}
 	wait.lastCheck = time.Now()
-	g.waits[m.id()] = wait
+	c.waits[m.id()] = wait
 	return wait.elapsed
 }
 

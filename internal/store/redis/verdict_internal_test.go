@@ -40,7 +40,7 @@ func (c *situation) hasNoTerm()        { c.stored = term{} }
 func (c *situation) isConfirmedByAll() { c.confirmed = confirmations{"new/", "new/ other/"} }
 func (c *situation) isConfirmedByOne() { c.confirmed = confirmations{"new/", "old/"} }
 func (c *situation) hasWaited() {
-	c.waits[c.server.id()] = serverWait{2 * confirmationWait, time.Now()}
+	c.clues.waits[c.server.id()] = serverWait{2 * confirmationWait, time.Now()}
 }
 
 func (c *situation) isInOwnTerm() {
@@ -51,11 +51,11 @@ func (c *situation) isReplica()          { c.server.isReplica = true }
 func (c *situation) isPromoted()         { c.server.promotion = "p" }
 func (c *situation) hasLog()             { c.server.hasAppendOnlyFile = true }
 func (c *situation) waitsForReplicas()   { c.redis.replicas.count = 1 }
-func (c *situation) hasRebooted()        { c.rebooted = serverIDs{"new/"} }
+func (c *situation) hasRebooted()        { c.clues.rebooted = serverIDs{"new/"} }
 func (c *situation) lacksOwnWrite()      { c.lacksWrite = true }
 func (c *situation) hasDeclaredLoss()    { c.stored.isLossDeclared = true }
-func (c *situation) formatNamesServer()  { c.formerMasters = "new=0-" }
-func (c *situation) formatNamesAnother() { c.formerMasters = "old=0-" }
+func (c *situation) formatNamesServer()  { c.clues.formerMasters = "new=0-" }
+func (c *situation) formatNamesAnother() { c.clues.formerMasters = "old=0-" }
 func (c *situation) hasUnconfirmedShard() {
 	c.others = survey{{tag: "1", server: &masterState{runID: "other"}}}
 }

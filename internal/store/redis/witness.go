@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
-	"slices"
-	"sync"
+	"maps"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -15,77 +13,39 @@ import (
 	"gopush/internal/store"
 )
 
-var checkpointScript = newScript("allow-oom", false, []string{"checkpoint"})
-
-const (
-	// checkpointTTL is how long the checkpoints of a node outlive it. After a longer outage of
-	// Redis, the nodes assume a loss.
-	checkpointTTL = 7 * 24 * time.Hour
-	// checkedAppends is the number of recent appends that a node looks for on a changed server. The
-	// latest would be enough, but replies do not always arrive in the order of execution.
-	checkedAppends = 256
-	// appendOverlap is a safety margin. An append that is dated at least this long before a
-	// checkpoint is certain to have been executed before that checkpoint.
-	appendOverlap = int64(time.Minute / message.IDTick)
-)
-
 // A witness remembers writes that Redis has acknowledged to this node. Redis always loses its
-// latest writes first, so a server that has these writes also has all earlier ones. There are two
-// kinds:
+// latest writes first, so a server that has these writes also has all earlier ones:
 //
-//   - A checkpoint is a number in each shard, which the node raises at every health check. It
-//     covers the earlier writes of all nodes.
-//   - The node's latest appends cover the time since then, without any further write.
+//	───── writes of all nodes ─────> checkpoint ───── appends of this node ─────> now
 //
-// The date of either is the result of dataTracker.highestID at the time of the write. It is a message
-// ID, so that it can be compared with a recorded loss. A checkpoint's number is also its date.
+// The node writes a checkpoint in each shard at every health check. Its latest appends cover the time
+// since then, without any further write.
 //
-// If the identity of the server does not change or is hidden, only a running node notices a loss,
-// by its checkpoint and up to half a second late. Without INFO, that needs a Config.WaitReplicas of
-// 0. The appends of a crashed node since the last checkpoint have no witness, so their loss goes
-// unnoticed if a Redis with "appendfsync everysec" crashes at the same time.
+// Each of these writes has a date: the result of dataTracker.highestID at the time of the write. A date
+// is a message ID, so that it can be compared with a recorded loss.
+//
+// The witness has two limits:
+//
+//   - If the ID of the server stays the same or is hidden, only the checkpoint of a running node
+//     reveals a loss, up to half a second late. Without INFO, Config.WaitReplicas must be 0 for that.
+//   - If a node crashes together with a Redis that has "appendfsync everysec", nobody misses the
+//     node's appends since its last checkpoint.
 type witness struct {
 	database
 	data *dataTracker
 	name string // distinguishes the checkpoints of this process
 
 	checkpoints map[string]*checkpoint // by the tag of the shard; guarded by guard.checking
-
-	mu sync.Mutex
-	// appends is a ring. In a Redis Cluster, it has the latest append of each slot instead, so that
-	// the other shards do not displace the appends of a shard that has failed.
-	appends []seenAppend
-	count   int // of all appends so far
-}
-
-// A checkpoint holds what a node knows about its checkpoint in one shard.
-type checkpoint struct {
-	sent    int64 // the last value that the node has tried to write
-	writes  int64 // the value of caller.writes before that attempt
-	durable int64 // the last value that is as safe as an acknowledged message
-	// With Config.WaitReplicas, a value is pending until the replicas have reached its offset in
-	// the replication stream.
-	pending, pendingOffset int64
-}
-
-// A seenAppend is an append that Redis has acknowledged.
-type seenAppend struct {
-	key      string
-	id, date int64
-	number   int // the position among all appends of this node
+	appends     *recentAppends
 }
 
 func newWitness(db database, data *dataTracker) *witness {
-	size := checkedAppends
-	if db.redis.pool.isCluster() {
-		size = slotCount
-	}
 	return &witness{
 		database:    db,
 		data:        data,
 		name:        rand.Text(),
 		checkpoints: map[string]*checkpoint{},
-		appends:     make([]seenAppend, size),
+		appends:     newRecentAppends(db.redis.pool.isCluster()),
 	}
 }
 
@@ -95,92 +55,41 @@ func (w *witness) checkpointName(tag string) string {
 
 // noteAppends remembers the entries that were stored.
 func (w *witness) noteAppends(entries []store.Entry, results []error) {
-	date := w.data.highestID(w.now())
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for i, err := range results {
-		duplicate, isDuplicate := errors.AsType[*store.DuplicateError](err)
-		if err != nil && !isDuplicate {
-			continue
-		}
-		w.count++
-		seen := seenAppend{key: entries[i].Key, id: entries[i].ID, date: date, number: w.count}
-		place := &w.appends[w.indexOf(seen)]
-
-		if isDuplicate {
-			seen.id = duplicate.ID // The node may not have learned the outcome of the original append.
-			if seen.id <= place.id {
-				continue // An old duplicate must not displace a later append.
-			}
-		}
-		*place = seen
-	}
-}
-
-// indexOf returns the index of a in w.appends.
-func (w *witness) indexOf(a seenAppend) int {
-	if len(w.appends) == slotCount {
-		return slotOfKey(a.key)
-	}
-	return a.number % checkedAppends
+	w.appends.add(entries, results, w.data.highestID(w.now()))
 }
 
 // forget drops all that the witness knows.
 func (w *witness) forget() {
 	clear(w.checkpoints)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	clear(w.appends)
+	w.appends.clear()
 }
 
 // hasWatched reports whether this node has used the shard before.
 func (w *witness) hasWatched(s *shard) bool { return w.checkpoints[s.tag] != nil }
 
-// findMissing returns the date of the latest write that the server of s lacks, or 0. It looks for
-// appends only if the server is new to this node, or lacks the checkpoint.
+// appendOverlap is a safety margin. An append that is dated at least this long before a checkpoint is
+// certain to have been executed before that checkpoint.
+const appendOverlap = int64(time.Minute / message.IDTick)
+
+// findMissing returns the date of the latest write that the server of s lacks, or 0. The argument
+// isNew says that this node has not accepted that server yet.
 func (w *witness) findMissing(ctx context.Context, s *shard, isNew bool) (date int64, err error) {
 	c := w.checkpoints[s.tag]
 	if c == nil || s.server.isReplica {
 		return 0, nil
 	}
 	lacksCheckpoint := c.isLostBy(s, isNew)
-	if !lacksCheckpoint && !isNew {
+	isSuspect := lacksCheckpoint || isNew
+	if !isSuspect {
 		return 0, nil
 	}
 
+	uncovered := w.appends.latest(s, c.durable-appendOverlap)
+	date, err = w.findMissingAppend(ctx, uncovered)
 	if lacksCheckpoint {
-		date = c.durable
+		return max(date, c.durable), err
 	}
-	appendDate, err := w.findMissingAppend(ctx, w.latestAppends(s, c.durable-appendOverlap))
-	return max(date, appendDate), err
-}
-
-// isLostBy reports whether the server of s has lost the durable value of c.
-func (c *checkpoint) isLostBy(s *shard, isNew bool) bool {
-	if s.checkpoint >= c.durable {
-		return false
-	}
-
-	// An eviction by an unchanged server is no loss here, because the dataTracker handles evictions.
-	// But if INFO was sent outside a script (isDirect), the server may have changed unnoticed: a proxy
-	// can answer with the same ID for a new server.
-	isUnchanged := !isNew && !s.server.isDirect
-	mayBeEvicted := s.checkpoint == 0 && s.server.evicted > 0
-	isMereEviction := isUnchanged && mayBeEvicted
-	return !isMereEviction
-}
-
-// latestAppends returns the latest appends to s that are dated after the given ID, newest first.
-func (w *witness) latestAppends(s *shard, after int64) []seenAppend {
-	w.mu.Lock()
-	all := slices.Clone(w.appends)
-	w.mu.Unlock()
-	all = slices.DeleteFunc(all, func(a seenAppend) bool {
-		isOldOrUnused := a.date <= max(after, 0) // An unused place in w.appends has the date 0.
-		return isOldOrUnused || !s.hasSlot(slotOfKey(a.key))
-	})
-	slices.SortFunc(all, func(a, b seenAppend) int { return cmp.Compare(b.number, a.number) })
-	return all[:min(len(all), checkedAppends)]
+	return date, err
 }
 
 // findMissingAppend returns the date of the latest append that Redis lacks, or 0. It reads the
@@ -206,60 +115,59 @@ func (w *witness) findMissingAppend(ctx context.Context, appends []seenAppend) (
 // accept makes the state of the given shards the basis of later checks. The caller must have
 // recorded their losses. The set "known" has the servers that this node had accepted before.
 func (w *witness) accept(shards survey, known serverIDs) {
-	previous := w.checkpoints
-	if shards.isComplete() {
-		w.checkpoints = map[string]*checkpoint{} // This forgets the shards that no longer exist.
-	}
+	w.watch(shards)
 	for _, s := range shards {
-		if s.tag == "" {
+		c := w.checkpoints[s.tag]
+		if c == nil || s.server.isReplica {
 			continue
 		}
-		c := cmp.Or(previous[s.tag], &checkpoint{})
-		w.checkpoints[s.tag] = c
-		if s.server.isReplica {
-			continue
-		}
-
-		c.durable = min(c.durable, s.checkpoint) // A recorded loss must not be found again.
-		// The offset of a pending value means nothing in another history of the data.
-		hasGoneBack := s.checkpoint < c.pending || s.server.offset < c.pendingOffset
-		if hasGoneBack || !known.has(s.server) {
-			c.pending = 0
-		}
-		if w.redis.waitsForReplicas() && !s.server.isCached {
+		isNew := !known.has(s.server)
+		c.rewindTo(&s, isNew)
+		if w.redis.waitsForReplicas() {
 			c.followReplicas(&s, w.redis.replicas.count)
 		}
 	}
 }
 
-// followReplicas makes the pending value durable once enough replicas have it. Unlike WAIT, this
-// does not delay the health check while a replica is missing.
-func (c *checkpoint) followReplicas(s *shard, replicas int) {
-	if c.pending > 0 && s.server.countReplicasAt(c.pendingOffset) >= replicas {
-		c.durable, c.pending = c.pending, 0
+// watch gives each new shard a checkpoint, and forgets the shards that no longer exist.
+func (w *witness) watch(shards survey) {
+	watched := map[string]*checkpoint{}
+	if !shards.isComplete() { // A shard that has not answered may still exist.
+		maps.Copy(watched, w.checkpoints)
 	}
-	if c.pending == 0 {
-		c.pending, c.pendingOffset = s.checkpoint, s.server.offset
+	for _, s := range shards {
+		if s.tag != "" { // A server that is receiving its first slots has no tag yet.
+			watched[s.tag] = cmp.Or(w.checkpoints[s.tag], &checkpoint{})
+		}
 	}
+	w.checkpoints = watched
 }
+
+var checkpointScript = newScript("allow-oom", false, []string{"checkpoint"})
 
 // raiseCheckpoints writes new checkpoints. If a write fails, the previous checkpoint stays valid.
 func (w *witness) raiseCheckpoints(ctx context.Context, shards survey) {
 	var calls []scriptCall
-	var raised []*checkpoint
+	var raised []*checkpoint // one for each call
 	for _, s := range shards {
-		if c := w.checkpoints[s.tag]; c != nil {
-			c.sent = max(c.sent+1, w.data.highestID(w.now()))
-			c.writes = w.redis.writes.Load()
-			args := []string{formatID(c.durable), formatID(c.sent), formatMillis(checkpointTTL)}
-			calls = append(calls, scriptCall{checkpointScript, []string{w.checkpointName(s.tag)}, args})
-			raised = append(raised, c)
+		c := w.checkpoints[s.tag]
+		if c == nil {
+			continue
 		}
+		c.sent = max(c.sent+1, w.data.highestID(w.now()))
+		c.writes = w.redis.writes.Load()
+		args := []string{formatID(c.durable), formatID(c.sent), formatMillis(checkpointTTL)}
+		calls = append(calls, scriptCall{checkpointScript, []string{w.checkpointName(s.tag)}, args})
+		raised = append(raised, c)
 	}
-	for i, result := range w.redis.runUnguarded(ctx, calls) {
-		// With replicas, the value becomes durable only later, in followReplicas.
-		if ok, _ := result.AsBool(); ok && !w.redis.waitsForReplicas() {
-			raised[i].durable = raised[i].sent
+
+	results := w.redis.runUnguarded(ctx, calls)
+	if w.redis.waitsForReplicas() {
+		return // The values become durable later, in followReplicas.
+	}
+	for i, c := range raised {
+		if isWritten, _ := results[i].AsBool(); isWritten {
+			c.durable = c.sent
 		}
 	}
 }

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -90,11 +91,66 @@ func TestWitnessKeepsTheLatestAppendOfEachSlot(t *testing.T) {
 		w.noteAppends([]store.Entry{e}, []error{step.result})
 
 		var got []int64
-		for _, a := range w.latestAppends(&shard{ranges: []slotRange{{last: slotCount - 1}}}, 0) {
+		for _, a := range w.appends.latest(&shard{ranges: []slotRange{{last: slotCount - 1}}}, 0) {
 			got = append(got, a.id)
 		}
 		if !slices.Equal(got, []int64{step.want}) {
 			t.Errorf("after %s, the witness looks for the IDs %v, want only %d", step.name, got, step.want)
+		}
+	}
+}
+
+func TestOnlyACompleteSurveyEndsTheWatchOverAShard(t *testing.T) {
+	t.Parallel()
+	server := &masterState{runID: "old"}
+	for name, c := range map[string]struct {
+		shard shard
+		want  []string
+	}{
+		"all slots":   {shard{tag: "1", server: server, ranges: []slotRange{{last: slotCount - 1}}}, []string{"1"}},
+		"some slots":  {shard{tag: "1", server: server, ranges: []slotRange{{last: 9}}}, []string{"0", "1"}},
+		"no slot yet": {shard{server: server}, []string{"0"}},
+	} {
+		w := newSituation().witness // It watches the shard "0".
+
+		w.accept(survey{c.shard}, serverIDs{"old/"})
+		if got := slices.Sorted(maps.Keys(w.checkpoints)); !slices.Equal(got, c.want) {
+			t.Errorf("%s: the witness watches the shards %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestWitnessLooksForTheLatestUncoveredAppends(t *testing.T) {
+	t.Parallel()
+	const added = checkedAppends + 10
+	r := newRecentAppends(false)
+	whole := &shard{ranges: []slotRange{{last: slotCount - 1}}}
+	if got := r.latest(whole, -1); len(got) != 0 {
+		t.Errorf("latest() = %v before any append, want none", got)
+	}
+	for id := int64(1); id <= added; id++ {
+		e := store.Entry{Key: "k"}
+		e.ID = id
+		r.add([]store.Entry{e}, []error{nil}, id)
+	}
+
+	for name, c := range map[string]struct {
+		shard *shard
+		after int64
+		want  int
+	}{
+		"all":           {whole, 0, checkedAppends},
+		"after a date":  {whole, added - 3, 3},
+		"another shard": {&shard{}, 0, 0},
+	} {
+		got := r.latest(c.shard, c.after)
+		if len(got) != c.want {
+			t.Errorf("%s: latest() has %d appends, want %d", name, len(got), c.want)
+		}
+		for i, a := range got {
+			if want := int64(added - i); a.id != want {
+				t.Errorf("%s: append %d has the ID %d, want %d", name, i, a.id, want)
+			}
 		}
 	}
 }
