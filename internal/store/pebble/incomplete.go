@@ -135,19 +135,19 @@ func checkDatabase(cfg *Config, names []string, db *pebbledb.DB) (journalFiles, 
 		return journals, err
 	}
 
-	// A database without tables is new, or its manifest has lost them. A new store creates its
-	// first journal before its first table, and writes to that journal only afterwards. So it is new
-	// if journal 1 is empty, or if there is neither a journal nor the file of a table.
-	if db.Metrics().Total().TablesCount == 0 {
-		var isNew bool
-		if len(journals.numbers) > 0 {
-			isNew = journals.isEmpty(1) // Files of tables may be left from an interrupted first start.
-		} else {
-			isNew = !slices.ContainsFunc(names, isTableName)
-		}
-		if !isNew {
-			return journals, incompleteError{cfg.Dir, "the file MANIFEST-* is cut off or outdated"}
-		}
+	// A database without tables is new, or its manifest has lost them.
+	hasTables := db.Metrics().Total().TablesCount > 0
+	if !hasTables && !isNewStore(names, journals) {
+		return journals, incompleteError{cfg.Dir, "the file MANIFEST-* is cut off or outdated"}
 	}
 	return journals, journals.checkNumbers()
+}
+
+// isNewStore reports whether the given files are those of a store that has never completed its first
+// start. That start creates journal 1, then the first table, and only then writes to the journal.
+func isNewStore(names []string, journals journalFiles) bool {
+	if len(journals.numbers) == 0 {
+		return !slices.ContainsFunc(names, isTableName)
+	}
+	return journals.isEmpty(1) // Files of tables may be left from an interrupted first start.
 }
