@@ -2,7 +2,6 @@ package link
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,7 +15,10 @@ type endpoint struct {
 	links *Links // set at creation, never changes
 	kind  byte   // the kind of the frames that this end sends: commandFrame or pushFrame
 
-	in          input // owned by the reading goroutine, except for in.conn and in.auth
+	auth      authState // the parties and the secret that the handshake established
+	sentHello []byte    // the Hello that this node sent in the handshake
+
+	in          input // owned by the reading goroutine, except for in.conn
 	queue       queue
 	closeReason atomic.Pointer[error] // the first error that was reported for the end
 }
@@ -81,16 +83,3 @@ func (e *endpoint) exchangeFrames(ctx context.Context, read func() error) error 
 
 // closeTimeout limits the time for writing the remaining data when a connection ends.
 const closeTimeout = time.Second
-
-// breakReason returns the metrics category of a link that ended with err.
-func breakReason(err error) BreakReason {
-	switch {
-	case errors.Is(err, errSilent):
-		return Silent
-	case errors.Is(err, errMalformed):
-		return Malformed
-	case errors.Is(err, errQueueFull):
-		return QueueFull
-	}
-	return Closed
-}

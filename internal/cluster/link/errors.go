@@ -3,6 +3,7 @@ package link
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"gopush/internal/channel"
@@ -75,4 +76,11 @@ func decodeError(word string) error {
 		}
 	}
 	return &wrappedError{rest, nil}
+}
+
+// quoteUntrusted truncates and escapes untrusted input for use in a line of text.
+func quoteUntrusted(word string) string {
+	const maxBytes = 64
+	quoted := strconv.Quote(word[:min(len(word), maxBytes)])
+	return quoted[1 : len(quoted)-1] // without the quotation marks
 }

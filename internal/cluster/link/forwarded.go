@@ -1,46 +1,50 @@
 package link
 
 import (
-	"math"
-	"time"
-
 	"gopush/internal/message"
 	"gopush/internal/wire/resp"
 )
 
-// handlePush handles a PUSH command, with which the peer forwards a push. See parsePush for the
-// arguments.
+// handlePush handles a PUSH command, with which the peer forwards a push. The pushes of one Publish call
+// are started together, when the last of them has arrived.
 func (a *acceptedConn) handlePush(args [][]byte) error {
 	p, more, ok := parsePush(args)
 	if !ok {
 		return malformedError("PUSH")
 	}
-	p.Meta = a.nextMeta.take()
-	p.WakeAfter, a.nextWake = a.nextWake, 0
-	p.Priority, a.nextPriority = a.nextPriority, message.Normal
+	a.preamble.moveTo(&p)
 
-	// The pushes of a call are collected in a.call until the last one has arrived.
-	isOneOfSeveral := more || a.call != nil
-	if isOneOfSeveral {
-		a.call = append(a.call, p)
-		a.callBytes += p.Size() + pushOverheadBytes
-		if a.callBytes > 2*a.links.cfg.MaxQueueBytes { // An endless call would exhaust the memory.
-			return malformedError("a call of %d bytes", a.callBytes)
-		}
-		if more {
-			return nil
-		}
-	}
-
-	c := &forwardedCall{link: a, number: a.calls, pushes: a.call}
-	if !isOneOfSeveral {
+	isWholeCall := !more && len(a.partial.pushes) == 0
+	if isWholeCall {
+		c := a.newCall()
 		c.single[0] = p
 		c.pushes = c.single[:]
+		a.startCall(c)
+		return nil
 	}
-	a.call, a.callBytes = nil, 0
-	a.calls++
-	a.startCall(c)
+
+	a.partial.add(&p)
+	if a.partial.bytes > 2*a.links.cfg.MaxQueueBytes { // An endless call would exhaust the memory.
+		return malformedError("a call of %d bytes", a.partial.bytes)
+	}
+	if !more {
+		c := a.newCall()
+		c.pushes = a.partial.pushes
+		a.partial = partialCall{}
+		a.startCall(c)
+	}
 	return nil
+}
+
+// partialCall collects the pushes of a call until the last one has arrived.
+type partialCall struct {
+	pushes []message.Push
+	bytes  int // their approximate size in memory
+}
+
+func (c *partialCall) add(p *message.Push) {
+	c.pushes = append(c.pushes, *p)
+	c.bytes += p.Size() + pushOverheadBytes
 }
 
 // forwardedCall is a Publish call that the peer has forwarded to this node, and whose pushes are
@@ -50,6 +54,13 @@ type forwardedCall struct {
 	number uint64
 	pushes []message.Push
 	single [1]message.Push // avoids an allocation for the usual call with one push
+}
+
+// newCall returns the peer's next call, still without pushes. Both ends number the calls by counting.
+func (a *acceptedConn) newCall() *forwardedCall {
+	c := &forwardedCall{link: a, number: a.calls}
+	a.calls++
+	return c
 }
 
 // startCall passes the pushes of a forwarded call to this node's channels. If the channels are
@@ -87,67 +98,5 @@ func (c *forwardedCall) sendResults(results []message.Result) {
 		q.commit(b)
 	}
 	q.mu.Unlock()
-	c.link.sink.markDirty(q)
-}
-
-// Values of the STORED field of a result.
-const (
-	notStored    = 0
-	storedNow    = 1
-	storedBefore = 2 // a message with the same idempotency key was stored before
-)
-
-// appendResult appends the words MID STORED SUBSCRIBERS. An error or an answer replaces MID.
-func appendResult(b []byte, r *message.Result) []byte {
-	if r.Err != nil {
-		b = resp.AppendBulk(b, encodeError(r.Err))
-		return append(b, "$1\r\n0\r\n$1\r\n0\r\n"...)
-	}
-	if r.Answer != "" {
-		b = resp.AppendBulk(b, answerPrefix+r.Answer)
-	} else {
-		b = appendInt(b, r.ID)
-	}
-	stored := int64(notStored)
-	switch {
-	case r.Duplicate:
-		stored = storedBefore
-	case r.Stored:
-		stored = storedNow
-	}
-	return appendInt(appendInt(b, stored), int64(r.Subscribers))
-}
-
-// parsePush parses the arguments of PUSH:
-//
-//	KEY PAYLOAD [EXPIRE [FORM [GID [MORE [IDEM [FIRST [LAST [KEEP [MINMID]]]]]]]]]
-func parsePush(args [][]byte) (p message.Push, more, ok bool) {
-	if len(args) < 2 || len(args) > 2+numOptions {
-		return p, false, false
-	}
-	p.Key = string(args[0])
-	p.Payload = append([]byte(nil), args[1]...)
-
-	var numbers [numOptions]int64
-	for i, word := range args[2:] {
-		if i == optionIdemKey {
-			// the copy is nil if the idempotency key is empty
-			p.IdemKey = append([]byte(nil), word...)
-			continue
-		}
-		numbers[i], ok = parseNumber(word)
-		if !ok {
-			return p, false, false
-		}
-	}
-
-	p.Expire = time.Duration(numbers[optionExpire])
-	p.Form = message.Form(numbers[optionForm])
-	p.GID = int(numbers[optionGID])
-	p.IDs = message.IDRange{First: numbers[optionFirstID], Last: numbers[optionLastID]}
-	p.Trim = message.Trim{Keep: int(numbers[optionKeep]), MinID: numbers[optionMinID]}
-	more = numbers[optionMore] != 0
-
-	isFormOneByte := numbers[optionForm] >= 0 && numbers[optionForm] <= math.MaxUint8
-	return p, more, p.Expire >= 0 && isFormOneByte
+	c.link.sink.dirty.add(q)
 }

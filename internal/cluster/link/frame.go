@@ -94,3 +94,12 @@ func parseNumbers(words [][]byte, values ...*int64) bool {
 	}
 	return true
 }
+
+// toStrings returns a copy of the words of a frame, which stays valid after the next read.
+func toStrings(words [][]byte) []string {
+	all := make([]string, len(words))
+	for i, word := range words {
+		all[i] = string(word)
+	}
+	return all
+}

@@ -41,11 +41,7 @@ type input struct {
 	start, end int
 	args       [][]byte
 	deadline   time.Time // current read deadline of conn
-	sentHello  []byte    // the Hello that this node sent in the handshake
-	// isProbe is the value of Hello.Probe that this node sends when it dials.
-	isProbe  bool
-	auth     authState // the parties and the secret that the handshake established
-	timeouts int       // consecutive reads that timed out, each after beat/checksPerBeat
+	timeouts   int       // consecutive reads that timed out, each after beat/checksPerBeat
 }
 
 // next returns the next complete frame, or nil. The frame is valid until fill is called.
@@ -129,3 +125,6 @@ func (in *input) growBuffer() {
 	}
 	in.start, in.end = 0, left
 }
+
+// setBuffered initializes the buffer with bytes that were already read from the connection.
+func (in *input) setBuffered(b []byte) { in.buf, in.end = b, len(b) }

@@ -2,7 +2,7 @@ package link
 
 import "sync"
 
-// jobQueue is a FIFO queue of the numbers of those follower sets that have operations waiting for a
+// jobQueue is a FIFO queue of the refs of those follower sets that have operations waiting for a
 // worker. A follower set holds the links that receive the messages of one key or pattern.
 //
 // Adding a job never blocks. To bound the queue, the goroutine that reads a link calls waitForSpace
@@ -37,7 +37,7 @@ func (j *jobQueue) waitForSpace() {
 	}
 }
 
-// take waits for a job and returns the number of its follower set. It returns 0 when the queue is
+// take waits for a job and returns the ref of its follower set. It returns 0 when the queue is
 // closed and empty.
 func (j *jobQueue) take() uint32 {
 	j.mu.Lock()

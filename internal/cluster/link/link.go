@@ -72,43 +72,6 @@ type Peer struct {
 	Addrs []string // HOST:PORT of its admin listeners, tried in turn
 }
 
-// Hello is the description of a node that it sends to its peers.
-type Hello struct {
-	Name     string   `json:"name"`
-	Instance string   `json:"instance"` // identifies the process; changes at each start
-	Weight   int      `json:"weight"`
-	Admin    []string `json:"admin,omitempty"` // HOST:PORT addresses, as in cluster.Node
-	TCP      []string `json:"tcp,omitempty"`
-	WS       []string `json:"ws,omitempty"`
-	Joined   bool     `json:"joined"` // the node is ready to own keys and has not left
-	// Excluded means that the described node cannot join the cluster, because nodes that own keys
-	// refuse its links. The field is not sent in the JSON. Instead, when an excluded node refuses a
-	// link, it appends excludedSuffix to the error text.
-	Excluded bool `json:"-"`
-
-	// Auth is the value of the setting "auth".
-	Auth string `json:"auth,omitempty"`
-	// Store is the ID of the shared store. It is empty if the ID is not known yet.
-	Store  string `json:"store,omitempty"`
-	Prefix string `json:"prefix,omitempty"` // the setting redis.prefix
-	// Postgres says that the shared store is PostgreSQL. Otherwise it is Redis.
-	Postgres bool `json:"postgres,omitempty"`
-	// Limits holds the node's configured limits, by name of the setting. They may differ between
-	// nodes, because operators change them one node at a time.
-	Limits map[string]string `json:"limits,omitempty"`
-
-	// Only nodes with a static registry set ListWeight and Owners.
-	ListWeight int `json:"list_weight,omitempty"` // the sender's weight in its own static list
-	// names of the nodes among which the sender divides the keys
-	Owners []string `json:"owners,omitempty"`
-
-	// Features lists the supported extensions of the protocol. Links sets it.
-	Features []string `json:"features,omitempty"`
-	// Probe means that the sender wants no lasting link. It only checks which process listens at an
-	// address, or sends a few requests (see Links.Visit). This package sets the field.
-	Probe bool `json:"visit,omitempty"`
-}
-
 // NodeStats holds a node's statistics. Other nodes request them to show them to operators.
 type NodeStats struct {
 	Connections   int64 `json:"connections"`   // client connections
@@ -264,7 +227,7 @@ func (ls *Links) stopFormerPeer(l *Link) bool {
 		return false
 	}
 	delete(ls.leaving, l.name)
-	ls.secrets.remember(l.name, nil) // Forget which secret it knew.
+	ls.secrets.forget(l.name)
 	l.running = false
 	return true
 }

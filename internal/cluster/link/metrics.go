@@ -1,6 +1,7 @@
 package link
 
 import (
+	"errors"
 	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -40,6 +41,19 @@ const (
 	numRefusals
 )
 
+// refusalReason returns the metrics category of a handshake that failed with err.
+func refusalReason(err error) RefusalReason {
+	switch {
+	case errors.Is(err, errSecret):
+		return BadSecret
+	case errors.Is(err, errVersion):
+		return BadVersion
+	case errors.Is(err, ErrDiffers):
+		return SettingsDiffer
+	}
+	return BadHandshake
+}
+
 // BreakReason is the reason why a link ended.
 type BreakReason uint8
 
@@ -51,6 +65,19 @@ const (
 	QueueFull                    // the queue of commands exceeded its limit
 	numBreaks
 )
+
+// breakReason returns the metrics category of a link that ended with err.
+func breakReason(err error) BreakReason {
+	switch {
+	case errors.Is(err, errSilent):
+		return Silent
+	case errors.Is(err, errMalformed):
+		return Malformed
+	case errors.Is(err, errQueueFull):
+		return QueueFull
+	}
+	return Closed
+}
 
 // Register registers the counters with reg.
 func (s *Stats) Register(reg prometheus.Registerer) {

@@ -1,9 +1,7 @@
 package link
 
 import (
-	"net"
 	"sync"
-	"time"
 
 	"gopush/internal/wire/resp"
 )
@@ -35,6 +33,9 @@ func (c *chunkPool) put(b []byte) { c.pool.Put((*[chunkBytes]byte)(b[:chunkBytes
 // queue holds the data to be written to a connection. A single goroutine, the writer, takes all
 // queued data at once and writes it. The queue has no size limit; its callers enforce their own
 // limits.
+//
+//	reserve, commit ─> tail ─ sealTail ─> full ─ take ─> the writer ─> the connection
+//	addLarge ──────────────────────────────┘
 type queue struct {
 	chunks     *chunkPool    // chunks, wake and beforeTake are set at creation and never change.
 	wake       chan struct{} // wakes the writing goroutine; capacity 1
@@ -47,7 +48,7 @@ type queue struct {
 	asleep  bool    // the writer is waiting for a signal on the wake channel
 	closing bool    // tells the writing goroutine to return once the queue is empty
 
-	dirty bool // the queue is listed in sink.dirty; guarded by sink.dirtyMu
+	dirty bool // the queue is listed in sink.dirty; guarded by its lock
 }
 
 func (q *queue) init(c *chunkPool, beforeTake func()) {
@@ -161,136 +162,4 @@ func (q *queue) close() {
 	q.mu.Lock()
 	q.closing = true
 	q.unlockAndWake()
-}
-
-// take waits for queued data and appends it to dst. It appends nothing if the queue is closed and
-// empty. If the channel "tick" fires twice while the queue is empty, take queues the heartbeat
-// frame "beat".
-func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-
-	for ticks := 0; ; {
-		if q.beforeTake != nil {
-			q.beforeTake()
-		}
-		if q.size > 0 || q.closing {
-			break
-		}
-
-		if hasTicked := q.sleep(tick); hasTicked {
-			ticks++
-		}
-		if ticks == idleTicks {
-			q.commit(append(q.reserve(len(beat)), beat...)) // The next round then ends the loop.
-		}
-	}
-
-	q.sealTail()
-	dst = append(dst, q.full...)
-	clear(q.full)
-	q.full = q.full[:0]
-	if cap(q.full) > maxSpareChunks {
-		q.full = nil
-	}
-	return dst
-}
-
-// idleTicks is the number of ticks after which an idle writer sends a heartbeat. A heartbeat
-// interval has checksPerBeat ticks, so this is half an interval.
-const idleTicks = 2
-
-// sleep waits until the writer is woken or tick fires. The caller must hold mu, which is released
-// during the wait.
-func (q *queue) sleep(tick <-chan time.Time) (hasTicked bool) {
-	q.asleep = true
-	q.mu.Unlock()
-	select {
-	case <-q.wake:
-	case <-tick:
-		hasTicked = true
-	}
-	q.mu.Lock()
-
-	// If q.asleep is false after a tick, another goroutine has cleared it in unlockAndWake, and has
-	// sent or will send a signal on q.wake. Receive that signal now, so that it is not left in the
-	// channel.
-	if hasTicked && !q.asleep {
-		q.mu.Unlock()
-		<-q.wake
-		q.mu.Lock()
-	}
-	q.asleep = false
-	return hasTicked
-}
-
-// maxSpareChunks limits the capacity of queue.full that is kept after a burst.
-const maxSpareChunks = 256
-
-// markWritten subtracts written bytes from the queue's size.
-func (q *queue) markWritten(bytes int) {
-	q.mu.Lock()
-	q.size -= bytes
-	q.mu.Unlock()
-}
-
-// writeLoop writes the queued data to conn until the queue is closed and empty, or a write fails.
-// While the queue is idle, it sends the given frame as a heartbeat. It checks for idleness
-// checksPerBeat times per heartbeat interval.
-func (q *queue) writeLoop(conn net.Conn, beat time.Duration, frame []byte) error {
-	ticker := time.NewTicker(beat / checksPerBeat)
-	defer ticker.Stop()
-	var batch []chunk
-	var view net.Buffers
-	for {
-		batch = q.take(batch[:0], ticker.C, frame)
-		if len(batch) == 0 {
-			return nil
-		}
-		for rest := batch; len(rest) > 0; {
-			n, bytes := nextWrite(rest)
-			if err := writeChunks(conn, &view, rest[:n]); err != nil {
-				return err
-			}
-			for _, c := range rest[:n] {
-				if c.pooled {
-					q.chunks.put(c.bytes)
-				}
-			}
-			q.markWritten(bytes)
-			rest = rest[n:]
-		}
-		clear(batch)
-	}
-}
-
-// nextWrite returns how many of the leading chunks to combine in one write, and their total size in
-// bytes. It always includes at least one chunk.
-func nextWrite(batch []chunk) (n, bytes int) {
-	for _, c := range batch {
-		if n > 0 && bytes+len(c.bytes) > writeBytes {
-			break
-		}
-		bytes += len(c.bytes)
-		n++
-	}
-	return n, bytes
-}
-
-// writeChunks writes the given chunks to conn. It sets no write deadline. A peer that still sends
-// data is alive and may just be slow. If the peer is silent, the reading goroutine closes the
-// connection, which ends the write.
-func writeChunks(conn net.Conn, view *net.Buffers, parts []chunk) error {
-	if len(parts) == 1 {
-		_, err := conn.Write(parts[0].bytes)
-		return err
-	}
-	*view = (*view)[:0]
-	for _, c := range parts {
-		*view = append(*view, c.bytes)
-	}
-	left := *view // WriteTo consumes its slice, and "view" must keep the array for the next call.
-	_, err := left.WriteTo(conn)
-	clear(*view)
-	return err
 }

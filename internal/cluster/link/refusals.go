@@ -1,11 +1,16 @@
 package link
 
 import (
+	"context"
+	"errors"
 	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"gopush/internal/base/sleep"
 )
 
 const (
@@ -14,6 +19,56 @@ const (
 	// are counted but not logged.
 	maxRefused = 256
 )
+
+// rejectPeer sends a refused peer the reason, and counts and logs the refusal.
+func (ls *Links) rejectPeer(ctx context.Context, in *input, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	from, now := in.conn.RemoteAddr(), time.Now()
+	peer := newRefusedPeer(from, err)
+	ls.Stats.Refused[peer.reason].Add(1)
+	isNew := ls.refusals.shouldLog(peer, now)
+	in.sendRefusal(err)
+	if !isNew {
+		return
+	}
+
+	r, isRefusal := errors.AsType[*refusalError](err)
+	hadWrongSecret := isRefusal && r.peer != "" // Only that refusal records the peer's name.
+	if hadWrongSecret && ls.awaitLinkFrom(ctx, r.peer, now) {
+		ls.refusals.forget(peer) // Its other secret has worked, so there is nothing to log.
+		return
+	}
+	attrs := []any{"from", from, "err", err}
+	if peer.reason != BadHandshake && ls.isServingAlone() {
+		attrs = append(attrs, "fix", "correct what differs; if this node is wrong, stop it: the others take over 10 s later")
+	}
+	ls.cfg.Log.Warn("link refused; further refusals for this address are counted but not logged", attrs...)
+}
+
+// isServingAlone reports whether this node owns keys and has no working link. A node that is
+// already serving refuses every node whose settings differ. So if this node's own settings are
+// wrong, it keeps the correctly configured nodes out of the cluster.
+func (ls *Links) isServingAlone() bool {
+	return ls.cfg.Self().Joined && !slices.ContainsFunc(ls.All(), (*Link).Up)
+}
+
+// awaitLinkFrom waits for one heartbeat interval, and then reports whether the named node
+// has established a link since the time "refused", when this node rejected its secret. While the
+// cluster's secret is being changed, a node knows two secrets and tries both, so a refusal that is
+// followed by a link is normal.
+func (ls *Links) awaitLinkFrom(ctx context.Context, name string, refused time.Time) bool {
+	sleep.For(ctx, ls.cfg.Beat)
+
+	isLinked := false
+	ls.eachAccepted(func(a *acceptedConn) {
+		if a.peer.Name == name && a.upSince.After(refused) {
+			isLinked = true
+		}
+	})
+	return isLinked
+}
 
 // refusalLog remembers recently refused peers in order to limit logging. A node with a wrong secret
 // retries every second, and any program that reaches the listener could do the same.

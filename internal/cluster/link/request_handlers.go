@@ -9,7 +9,11 @@ import (
 	"gopush/internal/message"
 )
 
-func parseTag(word string) (uint64, error) { return strconv.ParseUint(word, 10, 64) }
+// maxRequests limits the requests from one link that are being answered at the same time. Further
+// requests fail. When a backend asks the peer to revoke a token, kick subscribers or count them,
+// the peer sends a request over the link. The limit must therefore exceed the number of such
+// operations that backends have in progress.
+const maxRequests = 4096
 
 // handleRequest starts to answer a request, and reports whether the command was a valid request.
 // Requests are answered concurrently, in any order.
@@ -95,4 +99,21 @@ func (a *acceptedConn) sendAnswer(id string, f func(context.Context) ([]string, 
 		values = values[n:]
 	}
 	a.queue.send(pushFrame, slices.Concat([]string{"answer", id, isLast}, values)...)
+}
+
+// maxAnswerBytes limits the part of an answer that is sent in one frame. It is well below the frame
+// limit of 1 MiB.
+const maxAnswerBytes = 256 << 10
+
+// countFitting returns how many of values fit into one answer frame. The first value always fits.
+func countFitting(values []string) int {
+	values = values[:min(len(values), maxBatch)]
+	bytes := 0
+	for i, value := range values {
+		bytes += len(value)
+		if bytes > maxAnswerBytes {
+			return max(i, 1)
+		}
+	}
+	return len(values)
 }

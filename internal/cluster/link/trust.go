@@ -1,12 +1,9 @@
 package link
 
 import (
-	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
-
-	"gopush/internal/wire/resp"
 )
 
 // CheckTrust returns an error if this node has no working link because secrets differ or
@@ -24,7 +21,7 @@ func (ls *Links) CheckTrust() error {
 			return nil
 		}
 		err := l.Err()
-		if e, ok := errors.AsType[*refusedError](err); ok && !e.joined {
+		if e, ok := errors.AsType[*mismatchError](err); ok && e.peer != ownsKeys {
 			continue
 		}
 		if errors.Is(err, errSecret) || errors.Is(err, errUntrusted) {
@@ -38,6 +35,34 @@ func (ls *Links) CheckTrust() error {
 	return lastErr
 }
 
+// Refused returns an error if the link is down because the two nodes cannot be in the same cluster,
+// and reports whether the peer owns keys. The error is nil if the link is up or the peer is merely
+// unreachable.
+func (l *Link) Refused() (reason error, joined bool) {
+	err := l.Err()
+	if e, ok := errors.AsType[*mismatchError](err); ok {
+		return err, e.peer == ownsKeys
+	}
+	// These refusals do not say whether the peer owns keys.
+	for _, target := range []error{errSecret, errVersion, errUntrusted, ErrDiffers} {
+		if errors.Is(err, target) {
+			return err, false
+		}
+	}
+	return nil, false
+}
+
+// RefusedByExcludedNode reports whether the link was refused by a node that cannot join the cluster
+// itself, because nodes that own keys refuse it.
+func (l *Link) RefusedByExcludedNode() bool {
+	e, ok := errors.AsType[*mismatchError](l.Err())
+	return ok && e.peer == isExcluded
+}
+
+// Untrusted reports whether the link is down because one end does not trust the other's
+// certificate.
+func (l *Link) Untrusted() bool { return errors.Is(l.Err(), errUntrusted) }
+
 // Expired reports whether the link is down because a certificate has expired or is not yet valid.
 // Unlike an untrusted certificate, this is no sign that the peer belongs to another cluster,
 // because the certificates of a cluster's nodes usually expire together.
@@ -47,41 +72,4 @@ func (l *Link) Expired() bool { return HasExpired(l.Err()) }
 func HasExpired(err error) bool {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
 	return ok && invalid.Reason == x509.Expired
-}
-
-// ProbeSelf connects to addr, where a node with this node's name is expected, and reports whether
-// the process that answers is this process. It returns an error if no node with this name completes
-// a handshake there.
-func (ls *Links) ProbeSelf(ctx context.Context, addr string) (isSelf bool, err error) {
-	self := ls.cfg.Self()
-	h, err := ls.probe(ctx, addr, self.Name)
-	return h.Instance == self.Instance, err
-}
-
-// probe returns the Hello of the node at addr, which must have the given name. It closes the
-// connection after the handshake.
-func (ls *Links) probe(ctx context.Context, addr, name string) (h wireHello, err error) {
-	for _, secret := range ls.secrets.candidates(name) {
-		h, err = ls.probeWith(ctx, addr, name, secret)
-		if !errors.Is(err, errSecret) {
-			break
-		}
-	}
-	return h, err
-}
-
-func (ls *Links) probeWith(ctx context.Context, addr, name string, secret []byte) (wireHello, error) {
-	conn, err := ls.dial(ctx, addr)
-	if err != nil {
-		return wireHello{}, err
-	}
-	defer conn.Close()
-	in := input{conn: conn, parse: resp.ParsePush, limits: handshakeLimits(), beat: ls.cfg.Beat, isProbe: true}
-	return ls.dialHandshake(ctx, &in, name, secret)
-}
-
-// isSelf reports whether peer is this very process, which has dialled itself in ProbeSelf.
-func (ls *Links) isSelf(peer Hello) bool {
-	self := ls.cfg.Self()
-	return peer.Name == self.Name && peer.Instance == self.Instance
 }

@@ -35,7 +35,7 @@ func (ls *Links) checkListed(peer Hello) error {
 		u.nodes[peer.Name] = unlistedNode{peer.Joined, time.Now().Add(rememberedBeats * ls.cfg.Beat)}
 	}
 	u.mu.Unlock()
-	return ls.refusalWithStatus(ErrDiffers, "DIFFERS", "%s", NotListedError(peer.Name, ls.cfg.Self().Name))
+	return ls.refusalWithStanding(ErrDiffers, "DIFFERS", "%s", NotListedError(peer.Name, ls.cfg.Self().Name))
 }
 
 // NotListedError returns an error that says that "node" is missing from the static list of cluster

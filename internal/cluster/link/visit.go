@@ -16,9 +16,10 @@ func (ls *Links) Visit(ctx context.Context, p Peer) (l *Link, closeLink func(), 
 	if r.err != nil {
 		return nil, nil, fmt.Errorf("node %s: %w", p.Name, r.err)
 	}
-	r.dialled.setPeer(r.hello)
-	l.current.Store(r.dialled)
-	d := r.dialled
+	d := r.conn
+	d.setPeer(r.hello)
+	l.current.Store(d)
+
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		reason := d.exchangeFrames(context.WithoutCancel(ctx), d.readLoop)

@@ -1,0 +1,118 @@
+package link
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"gopush/internal/message"
+	"gopush/internal/wire/resp"
+)
+
+// A following is a sink with one link, which has no connection, and the follower set of the key "k".
+type following struct {
+	*sink
+	link *acceptedConn
+	set  *followerSet
+}
+
+func newFollowing() following {
+	s := newSink(&Links{cfg: Config{MaxQueueBytes: 1 << 20}})
+	a := &acceptedConn{links: s.links, sink: s}
+	a.queue.init(&s.links.chunks, a.sendDropNotices)
+	s.add(a)
+	return following{s, a, s.sets.create(followTarget{name: "k"})}
+}
+
+// sentFrames closes the link's queue, and returns the names of its frames.
+func (f following) sentFrames(t *testing.T) (names []string) {
+	t.Helper()
+	f.link.queue.close()
+	var sent []byte
+	for _, c := range f.link.queue.take(nil, nil, nil) {
+		sent = append(sent, c.bytes...)
+	}
+	for len(sent) > 0 {
+		args, n, err := resp.ParsePush(nil, sent, frameLimits(0))
+		if n == 0 {
+			t.Fatalf("the queue ends with %q: %v", bytes.TrimSpace(sent), err)
+		}
+		names = append(names, string(args[0]))
+		sent = sent[n:]
+	}
+	return names
+}
+
+// While the sink subscribes, the messages 5 and 6 are buffered. The channel reports 5 as its last one.
+func TestAnswerToFollowDependsOnWhatHappenedMeanwhile(t *testing.T) {
+	t.Parallel()
+	nothing := func(following) {}
+	for _, row := range []struct {
+		name          string
+		wasMember     bool
+		meanwhile     func(following)
+		want          []string
+		wantNewMember bool
+	}{
+		{"a new member", false, nothing, []string{"followed", "message"}, true},
+		{"a pattern", false, func(f following) { f.set.pattern = true }, []string{"pfollowed", "pmessage", "pmessage"}, true},
+		{"an old member", true, nothing, []string{"followed"}, false},
+		{"a closed link", false, func(f following) { f.link.closed = true }, nil, false},
+		{"a dropped member", true, func(f following) { f.drop("k") }, []string{"dropped"}, false},
+		{"a dropped key", false, func(f following) { f.drop("k") }, []string{"dropped"}, false},
+		{"an overflow", false, func(f following) { f.set.work.buffer.add(&message.Message{Payload: []byte("x")}, 0) }, []string{"dropped"}, false},
+	} {
+		f := newFollowing()
+		f.set.work = new(setWork)
+		if row.wasMember {
+			f.set.members = []member{{link: uint32(f.link.index)}}
+		}
+
+		request, _ := f.beginFollow(f.set, f.link)
+		f.set.work.buffer.add(&message.Message{Key: "k", ID: 5}, 1<<20)
+		f.set.work.buffer.add(&message.Message{Key: "k", ID: 6}, 1<<20)
+		row.meanwhile(f)
+
+		if got := f.completeFollow(f.set, request, subscription{lastEmitted: 5}); got != row.wantNewMember {
+			t.Errorf("%s: completeFollow() = %t, want %t", row.name, got, row.wantNewMember)
+		}
+		if got := f.sentFrames(t); !slices.Equal(got, row.want) {
+			t.Errorf("%s: the peer gets %q, want %q", row.name, got, row.want)
+		}
+	}
+}
+
+func TestOnlyQuickOperationsOnIdleSetsSkipTheWorkers(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name   string
+		kind   opKind
+		key    string
+		isBusy bool
+		want   performer
+	}{
+		{"the first follow", opFollow, "new", false, byWorker},
+		{"a later follow", opFollow, "k", false, byWorker},
+		{"a count without a follow", opCount, "new", false, byNobody},
+		{"a count behind another operation", opCount, "k", true, byWorker},
+		{"a count alone", opCount, "k", false, byCaller},
+	} {
+		f := newFollowing()
+		if row.isBusy {
+			f.set.work = new(setWork)
+		}
+		if _, got := f.schedule(followTarget{name: row.key}, op{kind: row.kind, link: f.link}); got != row.want {
+			t.Errorf("%s: schedule() = %d, want %d", row.name, got, row.want)
+		}
+	}
+}
+
+func TestEmptyKeyCannotBeFollowed(t *testing.T) {
+	t.Parallel()
+	f := newFollowing()
+	f.dispatch(followTarget{}, op{kind: opCount, link: f.link})
+	f.dispatch(followTarget{}, op{kind: opFollow, link: f.link})
+	if got, want := f.sentFrames(t), []string{"refused"}; !slices.Equal(got, want) {
+		t.Errorf("the peer gets %q, want %q", got, want)
+	}
+}
