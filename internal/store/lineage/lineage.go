@@ -1,18 +1,25 @@
 // Package lineage has the rules of [store.Versions] for the stores that run inside the node. The
 // scripts of the shared stores follow the same rules.
 //
-// A key with versions has these rows, ordered by name. HASH identifies a series.
+// A series consists of all versions of one message, and a run is a range of IDs whose messages were
+// all replaced. A key with versions has these rows, ordered by name. HASH identifies a series.
 //
 //	Name         Numbers
 //	a            the state of the key
 //	c HASH LAST  a chunk of older IDs of a series, which ends with the ID LAST
 //	r LAST       the field Before of a store.Run
-//	s HASH       the first ID of a series, and then its newest IDs
+//	s HASH       the ID at which a series begins, and then its newest IDs
 //
-// A series consists of all versions of one message, and a run is a range of IDs whose messages were
-// all replaced. Plain appends, trims, expiry and older versions of gopush remove messages without
-// changing the rows. The rows of a series are therefore valid only while its newest version is
-// stored. The row of a run never becomes invalid. Removing outdated rows only saves space.
+// For example, a key gets the messages 10, 20, 30 and 40, of which all but 20 have the name "price".
+// Only 20 and 40 stay stored, with these rows besides the state:
+//
+//	r 10      0            the run 0 < ID <= 10
+//	r 30      20           the run 20 < ID <= 30
+//	s price   10 10 30 40  the series begins at 10, and has the versions 10, 30 and 40
+//
+// Plain appends, trims, expiry and older versions of gopush remove messages without changing the rows.
+// The rows of a series are therefore valid only while its newest version is stored. The row of a run
+// never becomes invalid. Removing outdated rows only saves space.
 package lineage
 
 import (
@@ -66,16 +73,18 @@ func Replace(w Writer, e *store.Entry) bool {
 
 	// An edit is refused if it was built from another version than the current one.
 	x := readSeries(w, &e.Message)
-	isAccepted := !e.Meta.IsEdit() || e.Meta.FitsEdited(x.current)
-	if isAccepted {
-		e.Replaced = s.supersede(w, x, &e.Message)
+	if e.Meta.IsEdit() && !e.Meta.FitsEdited(x.current) {
+		s.save(w) // Adopting and pruning may have changed it.
+		return false
 	}
-	hasAddedChunk := isAccepted && x.needsChunk() // x is a copy, which supersede has not changed.
-	if hasAddedChunk {
+
+	addsChunk := x.isRowFull()
+	e.Replaced = s.supersede(w, x, &e.Message)
+	if addsChunk {
 		forgetChunks(w, x.hash, store.SignalIDsFrom(&e.Message))
 	}
-	s.save(w) // Adopting and pruning have changed the state even if e is refused.
-	return isAccepted
+	s.save(w)
+	return true
 }
 
 // adopt finds the versions that were stored without store.Entry.Replaces, as in data of 0.5.0.
@@ -93,53 +102,61 @@ func (s *state) adopt(w Writer) {
 	}
 }
 
-// series describes a series to which a version is about to be added.
+// series is the state of a series before a version is added to it.
 type series struct {
 	hash    string
-	row     []int64          // nil if the series begins anew
-	isStale bool             // the rows are those of a message that is gone
-	current *message.Message // nil if there is none
+	current *message.Message // the message that the new version replaces, or nil
+	row     []int64          // nil if the new version begins the series
+	isStale bool             // rows are left of an earlier series with this hash, whose message is gone
 }
 
-// needsChunk reports whether the row is full, so that the next version moves its IDs to a chunk.
-func (x series) needsChunk() bool { return len(x.row) > store.IDsPerChunk }
+// isRowFull reports whether the next version moves the IDs of the row to a chunk.
+func (x series) isRowFull() bool { return len(x.row) > store.IDsPerChunk }
 
 // readSeries returns the series to which the message "next" belongs.
 func readSeries(r Reader, next *message.Message) series {
-	x := series{hash: hashOf(store.SeriesOf(next))}
-	row := r.Row(seriesPrefix + x.hash)
-	x.current = currentOf(r, row)
-	if x.current != nil {
-		x.row = row
-		return x
+	hash := hashOf(store.SeriesOf(next))
+	row := r.Row(seriesPrefix + hash)
+	if current := currentOf(r, row); current != nil {
+		return series{hash: hash, current: current, row: row}
 	}
-	x.isStale = row != nil
-	if next.Meta.IsEdit() {
-		x.current = r.Message(next.Meta.First) // A plain message has no row.
+
+	isStale := row != nil
+	if next.Meta.IsEdit() { // It may be the first edit of a plain message, which has no row.
+		return series{hash: hash, current: r.Message(next.Meta.First), isStale: isStale}
 	}
-	return x
+	return series{hash: hash, isStale: isStale}
+}
+
+// writeID adds the ID of m to the rows of the series.
+func (x series) writeID(w Writer, m *message.Message) {
+	if x.isStale {
+		deleteSeries(w, x.hash)
+	}
+
+	var row []int64
+	switch {
+	case x.row == nil && m.Meta.IsEdit(): // The edited message is the first version.
+		row = []int64{m.FirstID(), m.FirstID(), m.ID}
+	case x.row == nil:
+		row = []int64{m.FirstID(), m.ID}
+	case x.isRowFull():
+		putChunk(w, x.hash, x.row[1:])
+		row = []int64{x.row[0], m.ID}
+	default:
+		row = append(slices.Clip(x.row), m.ID) // Clip makes append copy the Reader's numbers.
+	}
+	w.PutRow(seriesPrefix+x.hash, row)
 }
 
 // supersede makes m the current version of x, and returns the version that it has removed.
 func (s *state) supersede(w Writer, x series, m *message.Message) (removed store.Version) {
-	if x.isStale {
-		deleteSeries(w, x.hash)
-	}
-	switch {
-	case x.row == nil:
+	x.writeID(w, m)
+	if x.row == nil {
 		s.added++
-		x.row = []int64{m.FirstID()}
-		// The first number of a row only says where the series begins, and its versions follow. The
-		// plain message that an edit replaces is the first of them.
-		if m.Meta.IsEdit() {
-			x.row = append(x.row, m.FirstID())
-		}
-	case x.needsChunk():
-		putChunk(w, x.hash, x.row[1:])
-		x.row = x.row[:1]
 	}
-	w.PutRow(seriesPrefix+x.hash, append(slices.Clip(x.row), m.ID))
-	s.indexed, s.expires = m.ID, max(s.expires, m.Expires.UnixMilli())
+	s.indexed = m.ID
+	s.expires = max(s.expires, m.Expires.UnixMilli())
 
 	if x.current == nil {
 		return store.Version{}
@@ -149,8 +166,8 @@ func (s *state) supersede(w Writer, x series, m *message.Message) (removed store
 	return store.VersionOf(x.current)
 }
 
-// addRun stores a run, and merges it with its neighbours. A merged row is not counted in s.added.
-// No run ends after the ID "newest", so a run that ends there needs no search for a later neighbour.
+// addRun stores a run, and merges it with the runs that it touches. The argument "newest" is the key's
+// last ID, after which no run can follow.
 func (s *state) addRun(w Writer, run store.Run, newest int64) {
 	s.added++
 	if left := w.Row(runName(run.Before)); left != nil {
@@ -169,32 +186,33 @@ func (s *state) addRun(w Writer, run store.Run, newest int64) {
 
 // Delete implements store.Versions.DeleteVersions. It deletes the messages with the given IDs. With
 // byAnyID, the ID of a replaced version stands for the current version of its series.
-func Delete(w Writer, ids []int64, byAnyID bool) (deleted []store.Version) {
-	var missing []int64 // the IDs that name no stored message
-	remove := func(id int64) {
+func Delete(w Writer, ids []int64, byAnyID bool) []store.Version {
+	deleted, missing := deleteStored(w, ids)
+	if !byAnyID {
+		return deleted
+	}
+	current, _ := deleteStored(w, findNewest(w, missing))
+	return append(deleted, current...)
+}
+
+// deleteStored deletes the messages with exactly the given IDs, and returns the IDs that name none. A
+// series ends with its current version.
+func deleteStored(w Writer, ids []int64) (deleted []store.Version, missing []int64) {
+	for _, id := range ids {
 		m := w.Message(id)
 		if m == nil {
 			missing = append(missing, id)
-			return
+			continue
 		}
 		w.DeleteMessage(id)
 		deleted = append(deleted, store.VersionOf(m))
-		if !m.Meta.IsVersion() {
-			return
-		}
-		hash := hashOf(store.SeriesOf(m))
-		wasCurrent := lastOf(w.Row(seriesPrefix+hash)) == id
-		if wasCurrent {
-			deleteSeries(w, hash)
-		}
-	}
-	for _, id := range ids {
-		remove(id)
-	}
-	if byAnyID {
-		for _, id := range findNewest(w, missing) {
-			remove(id)
+
+		if m.Meta.IsVersion() {
+			hash := hashOf(store.SeriesOf(m))
+			if wasCurrent := lastOf(w.Row(seriesPrefix+hash)) == id; wasCurrent {
+				deleteSeries(w, hash)
+			}
 		}
 	}
-	return deleted
+	return deleted, missing
 }
