@@ -22,14 +22,14 @@ func TestHowLongJoiningNodeWaitsForVotes(t *testing.T) {
 	for _, row := range []struct {
 		name                 string
 		others               []vote
-		isStatic, onlyJoined bool
+		isStatic, onlyOwners bool
 		want                 int
 	}{
 		{name: "nobody answers", others: []vote{silent}, want: isolatedBeats},
 		{name: "nobody in the list answers", others: []vote{silent}, isStatic: true, want: silentBeats},
 		{name: "most are silent", others: []vote{silent, silent, owner}, want: silentBeats},
 		{name: "some are silent", others: []vote{silent, owner}, want: startTogetherBeats},
-		{name: "only owners are asked", onlyJoined: true, want: 0},
+		{name: "only owners are asked", onlyOwners: true, want: 0},
 		{name: "an owner accepts", others: []vote{owner, absent}, want: 0},
 		{name: "the whole list runs", others: []vote{accept}, isStatic: true, want: 0},
 		{name: "a listed node is absent", others: []vote{accept, absent}, isStatic: true, want: startTogetherBeats},
@@ -42,11 +42,11 @@ func TestHowLongJoiningNodeWaitsForVotes(t *testing.T) {
 		}
 		a := &admission{topology: &topology{list: list}}
 
-		got := 0
-		for !a.hasEnoughVotes(row.others, got, row.onlyJoined) {
-			got++
+		asked := allNodes
+		if row.onlyOwners {
+			asked = runningCluster
 		}
-		if got != row.want {
+		if got := a.beatsToAwaitVotes(row.others, asked); got != row.want {
 			t.Errorf("%s: the node waits for %d beats, want %d", row.name, got, row.want)
 		}
 	}
@@ -54,10 +54,11 @@ func TestHowLongJoiningNodeWaitsForVotes(t *testing.T) {
 
 func TestOwnerThatDoesNotAnswerExcludesNoVotes(t *testing.T) {
 	t.Parallel()
-	for status, want := range map[voteStatus]int{voteSilent: 2, voteAbsent: 2, voteAccept: 1} {
-		others := []vote{{joined: true, status: status}, {status: voteRefuse}}
-		if got := eligibleVotes(false, others); len(got) != want {
-			t.Errorf("eligibleVotes(%v) = %v, want %d votes", others, got, want)
+	for status, want := range map[voteStatus]error{voteSilent: errLost, voteAbsent: errLost, voteAccept: nil} {
+		refusal := vote{name: "n1", status: voteRefuse, reason: errLost}
+		votes := []vote{{name: "n3", joined: true, status: status}, refusal, refusal, refusal}
+		if got := checkMayJoin("n2", votes); !errors.Is(got, want) {
+			t.Errorf("checkMayJoin(%v) = %v, want %v", votes, got, want)
 		}
 	}
 }
@@ -66,8 +67,8 @@ func TestTieIsDecidedByLowestRefusingName(t *testing.T) {
 	t.Parallel()
 	refuse := func(name string) vote { return vote{name: name, status: voteRefuse, reason: errors.New(name)} }
 	others := []vote{refuse("n4"), {name: "n3", status: voteAccept}, refuse("n1")}
-	if got, want := decideAdmission("n2", false, others), others[0].reason; !errors.Is(got, want) {
-		t.Errorf("decideAdmission() = %v, want the first refusal, %v", got, want)
+	if got, want := checkMayJoin("n2", others), others[0].reason; !errors.Is(got, want) {
+		t.Errorf("checkMayJoin() = %v, want the first refusal, %v", got, want)
 	}
 }
 
@@ -184,9 +185,9 @@ func TestRulingOnJoiningNode(t *testing.T) {
 		among(t, row.peers, func(t *testing.T, s *surroundings) {
 			s.processes.err = row.leaseErr
 			if row.isExcluded {
-				s.voters.lastRefusal.Store(new(time.Now()))
+				s.voters.exclusion.lastRefusal.Store(new(time.Now()))
 			}
-			if got := s.checkAdmission(t.Context(), row.waited, false); got.outcome != row.want {
+			if got := s.askForAdmission(t.Context(), row.waited, allNodes); got.outcome != row.want {
 				t.Errorf("in the case %+v, the ruling is %v", row, got)
 			}
 		})

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"gopush/internal/base/sleep"
@@ -21,6 +22,13 @@ const (
 	evictBatchSize = 500 // subscribers closed between two pauses
 	evictPause     = 100 * time.Millisecond
 )
+
+// hasComets reports whether a comet (a connection server of gopush-cluster) is registered. A comet
+// builds its hash ring from the registry alone, so after a takeover it would disagree with this
+// node about the owners of keys.
+func (v *view) hasComets() bool {
+	return slices.ContainsFunc(v.nodes, func(n Node) bool { return n.Legacy })
+}
 
 // hasCometRing reports whether comet processes make the ring of all nodes differ from the ring of
 // the gopush nodes.

@@ -102,7 +102,7 @@
 //
 // Peers.Apply and Keys.Kick reach every process that may have clients, which package serving
 // lists, and name those that they could not reach (processes.go). A node that has lost the store or
-// the registry while the others have not gives up its keys (admission.go). A node that has lost
+// the registry while the others have not gives up its keys (cut_off.go). A node that has lost
 // only a link reads the other node's messages from the store (unlinked_owners.go).
 //
 // # Patterns

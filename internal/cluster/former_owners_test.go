@@ -57,7 +57,8 @@ func TestWhenFormerOwnerMayHaveUnreportedMessages(t *testing.T) {
 			for event := range strings.FieldsSeq(events + " minute minute") {
 				time.Sleep(time.Millisecond)
 				actions[event]()
-				if f.review(process, time.Now()) {
+				f.observe(process, time.Now())
+				if f.takeAlarm() {
 					got++
 				}
 			}

@@ -11,7 +11,7 @@ import (
 )
 
 // Keys gives this node's connections access to the keys of all nodes. It overrides the methods of
-// the hub that involve other nodes; see publish.go, subscribe.go and queries.go.
+// the hub that involve other nodes; see publish.go, subscribe.go, kick.go and queries.go.
 //
 // The other methods need no other node. Reads and deletions use the shared store. Infos counts only
 // this node's subscribers. CountPatterns counts the patterns of all nodes, because each node
@@ -22,7 +22,7 @@ type Keys struct {
 	relays       *relays
 	patterns     *patterns
 	peers        *Peers
-	refusal      *atomic.Pointer[error] // why other nodes refuse this one; nil if they do not
+	refusal      *atomicError // why other nodes refuse this one; nil if they do not
 	disableRelay bool
 
 	waiting waitingPushes

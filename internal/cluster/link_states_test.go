@@ -79,6 +79,9 @@ func (idleHandler) Flush()             {}
 //	wrong-owner    owns keys, and has another secret
 //	wrong-starting owns no keys, and has another secret
 //	wrong-excluded is kept out of the cluster, and has another secret
+//
+// The peers unlisted-owner and unlisted-starting cannot be dialled. They dial this node, which refuses
+// them because they are not in its list. A peer with any other name is like "owner".
 func among(t *testing.T, names string, test func(t *testing.T, s *surroundings)) {
 	synctest.Test(t, func(t *testing.T) {
 		s, self := new(surroundings), link.Hello{Name: "self", Instance: "self"}
@@ -95,7 +98,7 @@ func among(t *testing.T, names string, test func(t *testing.T, s *surroundings))
 			isExcluded := name == "wrong-excluded"
 			joined := !isExcluded && !strings.HasSuffix(name, "starting")
 			links, kill := s.start(t, link.Hello{Name: name, Instance: name, Joined: joined, Excluded: isExcluded})
-			if name == "dialling" {
+			if onlyDials(name) {
 				links.SetPeers([]link.Peer{{Name: "self", Addrs: []string{"self"}}})
 			}
 			if strings.HasPrefix(name, "ended") {
@@ -122,7 +125,8 @@ func (s *surroundings) start(t *testing.T, h link.Hello) (links *link.Links, kil
 	}
 	links = link.New(link.Config{
 		Keys: idleKeys{}, Handler: idleHandler{}, Secret: []byte(secret), Dial: s.dial,
-		Self: func() link.Hello { return h },
+		Self:     func() link.Hello { return h },
+		IsListed: func(name string) bool { return !isUnlisted(name) },
 	})
 	s.hosts.Store(h.Name, links)
 
@@ -139,7 +143,7 @@ func (s *surroundings) start(t *testing.T, h link.Hello) (links *link.Links, kil
 }
 
 func (s *surroundings) dial(_ context.Context, addr string) (net.Conn, error) {
-	if addr == "mute" || addr == "dialling" {
+	if addr == "mute" || onlyDials(addr) {
 		return nil, errLost
 	}
 	links, ok := s.hosts.Load(addr)
@@ -150,3 +154,7 @@ func (s *surroundings) dial(_ context.Context, addr string) (net.Conn, error) {
 	links.(*link.Links).Accept(server, nil)
 	return client, nil
 }
+
+func isUnlisted(name string) bool { return strings.HasPrefix(name, "unlisted") }
+
+func onlyDials(name string) bool { return name == "dialling" || isUnlisted(name) }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -14,7 +15,7 @@ func TestWhenProcessIsSuspected(t *testing.T) {
 	}{
 		{"it has ended", "ended", func(*surroundings) {}, true},
 		{"it runs", "owner", func(*surroundings) {}, false},
-		{"it was suspected before", "ended", func(s *surroundings) { s.takeovers.record(Node{Name: "ended"}, "ended") }, false},
+		{"it was suspected before", "ended", func(s *surroundings) { s.takeovers.begin(Node{Name: "ended"}, "ended") }, false},
 		{"this node is cut off", "ended", func(s *surroundings) { s.processes.err = errLost }, false},
 		{"a comet is registered", "ended", func(s *surroundings) { s.view.Store(&view{nodes: []Node{{Legacy: true}}}) }, false},
 	} {
@@ -73,11 +74,28 @@ func TestWhenTakeoverEnds(t *testing.T) {
 			s.processes.err = row.leaseErr
 			s.processes.writers = []Process{row.writer}
 			node := Node{Name: row.peer, Admin: []string{row.peer + row.oldAddr}}
-			s.takeovers.crashes[row.peer] = crash{node: node, instance: "crashed", at: time.Now().Add(-row.age), isCurrent: true}
+			s.takeovers.last[row.peer] = takeover{node: node, instance: "crashed", began: time.Now().Add(-row.age), isActive: true}
 
-			s.takeovers.review()
-			if got := len(s.takeovers.current()) == 0; got != row.want {
+			s.takeovers.endOutdated()
+			if got := len(s.takeovers.crashedNames()) == 0; got != row.want {
 				t.Errorf("%s: the takeover has ended: %t, want %t", row.name, got, row.want)
+			}
+		})
+	}
+}
+
+func TestTakeoverBeginsOnlyAfterACertainCrash(t *testing.T) {
+	t.Parallel()
+	for peers, want := range map[string][]string{
+		"ended":        {"ended"},
+		"ended owner":  {"ended"},
+		"ended ended2": nil, // This node may be the isolated one.
+		"absent mute":  nil,
+	} {
+		among(t, peers, func(t *testing.T, s *surroundings) {
+			s.takeovers.checkPeers(t.Context())
+			if got := s.takeovers.crashedNames(); !slices.Equal(got, want) {
+				t.Errorf("next to %s, the keys of %q are taken over, want %q", peers, got, want)
 			}
 		})
 	}

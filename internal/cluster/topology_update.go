@@ -3,9 +3,6 @@ package cluster
 import (
 	"context"
 	"slices"
-	"time"
-
-	"gopush/internal/cluster/link"
 )
 
 // run keeps the view up to date until ctx ends.
@@ -14,39 +11,33 @@ func (t *topology) run(ctx context.Context) {
 	t.registry.Run(ctx, func(nodes []Node) { t.handleRegistryReport(ctx, nodes) })
 }
 
-// handleRegistryReport updates the view with the nodes that the registry reports. It first dials the
-// new nodes, and waits for their links. Calls do not overlap.
+// handleRegistryReport updates the view with the nodes that the registry reports. The previous view
+// stays in use until the links are ready for the new one. Calls do not overlap.
 func (t *topology) handleRegistryReport(ctx context.Context, nodes []Node) {
-	done := make(chan struct{})
-	defer close(done)
+	t.beginReport(nodes)
+	t.closeSilentLinks(ctx, nodes)
+	t.awaitNewLinks(ctx, nodes)
+	t.finishReport()
+}
+
+// beginReport records the registered nodes, and dials the new ones.
+func (t *topology) beginReport(nodes []Node) {
 	t.mu.Lock()
-	t.reportDone = done
-	if t.registered.Swap(&nodes) == nil {
+	defer t.mu.Unlock()
+	t.reportDone = make(chan struct{})
+	if before := t.registered.Swap(&nodes); before == nil {
 		close(t.firstReport)
 	}
 	t.dialPeers()
-	t.mu.Unlock()
-
-	t.closeSilentLinks(ctx, nodes)
-	t.awaitNewLinks(ctx, nodes)
-
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.reportDone = nil
-	t.updateView()
 }
 
-// closeSilentLinks closes the silent links to the nodes that are not among the given ones. The
-// pushes on such a link must return before their keys move, or later pushes would overtake them. An
-// empty list closes nothing, because updateView ignores it.
-func (t *topology) closeSilentLinks(ctx context.Context, nodes []Node) {
-	ctx, cancel := context.WithTimeout(ctx, t.beat)
-	defer cancel()
-	for name, l := range t.view.Load().links {
-		if _, stays := findNode(nodes, name); !stays && len(nodes) > 0 {
-			l.CloseIfSilent(ctx)
-		}
-	}
+// finishReport puts the registered nodes into the view.
+func (t *topology) finishReport() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.updateView()
+	close(t.reportDone)
+	t.reportDone = nil
 }
 
 // setCrashed sets the sorted names of the nodes that own no keys although they are registered.
@@ -64,16 +55,19 @@ func (t *topology) setCrashed(names []string) {
 // An admitted node is added only if the registry has reported it.
 func (t *topology) applyAdmission(ctx context.Context) {
 	t.mu.Lock()
-	done := t.reportDone // nil unless handleRegistryReport is waiting for links
-	if done == nil && len(t.registeredNodes()) > 0 {
-		t.updateView()
-	}
-	t.mu.Unlock()
-	if done != nil { // The report in progress will update the ring.
+	if reportDone := t.reportDone; reportDone != nil {
+		// A report is in progress. It updates the ring when its links are ready.
+		t.mu.Unlock()
 		select {
-		case <-done:
+		case <-reportDone:
 		case <-ctx.Done():
 		}
+		return
+	}
+
+	defer t.mu.Unlock()
+	if len(t.registeredNodes()) > 0 {
+		t.updateView()
 	}
 }
 
@@ -94,6 +88,7 @@ func (t *topology) updateView() {
 	if !joined {
 		nodes = withoutSelf(nodes)
 	}
+
 	if len(nodes) == 0 {
 		// Warn only if this node has joined. Otherwise an empty list is normal, because this node
 		// was the last to leave or is the first to start.
@@ -102,6 +97,7 @@ func (t *topology) updateView() {
 		}
 		return
 	}
+
 	peers := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Legacy })
 	// The list may contain only comet processes of gopush-cluster, for example after this node has
 	// left as the last gopush node. Keep the previous owners of the keys then, because processes of
@@ -117,12 +113,12 @@ func (t *topology) updateView() {
 func (t *topology) replaceView(v *view) {
 	before := t.view.Load()
 	t.logChange(before, v)
-	// No key has a new owner, but the addresses of nodes may have changed.
 	if v.hasSameRings(before) {
 		t.view.Store(v)
-		t.dialPeers()
+		t.dialPeers() // The addresses of nodes may have changed.
 		return
 	}
+
 	t.stats.RingChanges.Add(1)
 	t.view.Store(v)
 	if v.self != "" && !t.hasOwned {
@@ -145,72 +141,5 @@ func (t *topology) logChange(before, v *view) {
 		t.log.Info("this process owns keys now", "node", v.self)
 	case v.self == "" && before.self != "":
 		t.log.Info("this process owns no keys any more", "node", before.self)
-	}
-}
-
-// dialPeers tells the links which nodes to dial: the gopush nodes in the registry, in the view and
-// in a static list, and former peers that still run, except this node. If a name occurs twice, the
-// first entry provides the addresses.
-func (t *topology) dialPeers() {
-	nodes := slices.Concat(t.registeredNodes(), t.view.Load().peers, t.list.nodes())
-	for _, l := range t.links.All() {
-		if h, _ := l.Hello(); l.Up() && h.Name != t.name {
-			nodes = append(nodes, Node{Name: h.Name, Admin: h.Admin})
-		}
-	}
-	var peers []link.Peer
-	for _, n := range nodes {
-		known := slices.ContainsFunc(peers, func(p link.Peer) bool { return p.Name == n.Name })
-		if !n.Self && !n.Legacy && !known {
-			peers = append(peers, link.Peer{Name: n.Name, Addrs: n.Admin})
-		}
-	}
-	t.links.SetPeers(peers)
-}
-
-// forgetIfDeparted stops dialling the named node, whose link is down, if that node is no longer
-// registered. It does nothing while the view is being updated; that update or a later call then
-// stops the dialling.
-func (t *topology) forgetIfDeparted(name string) {
-	if !t.mu.TryLock() {
-		return
-	}
-	defer t.mu.Unlock()
-	if t.view.Load().links[name] == nil {
-		t.dialPeers()
-	}
-}
-
-// newLinkTimeout is how long to wait for the link to a new node. The previous view stays in use
-// meanwhile, so that no push fails because its new owner is not linked yet.
-const newLinkTimeout = time.Second
-
-// refusalPollInterval is how often awaitNewLinks checks whether a new node has refused this
-// node's link, in which case it stops waiting for that link. The wait must end early because this
-// node cannot register while awaitNewLinks runs. If this node registered late, nodes that start at
-// the same time would not see it before they decide who is admitted.
-const refusalPollInterval = newLinkTimeout / 50
-
-// awaitNewLinks waits up to newLinkTimeout for the links to those of the given nodes that are not in
-// the view yet.
-func (t *topology) awaitNewLinks(ctx context.Context, nodes []Node) {
-	ctx, cancel := context.WithTimeout(ctx, newLinkTimeout)
-	defer cancel()
-	before := t.view.Load()
-	isMissing := func(n Node) bool {
-		_, known := findNode(before.peers, n.Name)
-		l := t.links.To(n.Name)
-		if known || n.Self || n.Legacy || l == nil {
-			return false
-		}
-		refused, _ := l.Refused()
-		return !l.Up() && refused == nil
-	}
-	for ctx.Err() == nil && slices.ContainsFunc(nodes, isMissing) {
-		select {
-		case <-t.linkUp:
-		case <-time.After(refusalPollInterval):
-		case <-ctx.Done():
-		}
 	}
 }

@@ -13,55 +13,61 @@ import (
 // their clients. Each then misses the messages that the other stores, and reads them from the store
 // instead.
 //
-// In three cases, this node cannot tell which keys have messages that it has missed, and compares all
-// its channels with the store:
-//
-//   - It has lost its lease, for example because it was frozen.
-//   - It has lost the registry together with a link.
-//   - A former owner may have crashed before it could report its messages (former_owners.go).
-//
-// In the first two, other nodes may have owned its keys for a while without any change of its own
-// ring, and they report only their recent messages.
+// Usually, only the keys of the unlinked nodes need to be read. But sometimes this node cannot tell
+// which keys have messages that it has missed. It then makes a full comparison of its channels with
+// the store.
 
 const unlinkedPollInterval = time.Second // the pause between two passes over the keys
 
-// unlinkedOwners finds the running nodes to which this node has no link.
+// unlinkedOwners reads the messages of the running nodes to which this node has no link.
 type unlinkedOwners struct {
 	topology  *topology
 	processes Processes // may be nil
 	former    formerOwners
+
+	// Only the goroutine of poll uses these fields.
+	lastPass            time.Time
+	isFullComparisonDue bool
 }
 
-// poll reads the new messages of the keys that may belong to an unlinked node, until ctx ends.
-//
-// In the three cases above, it compares all channels instead. That comparison stays due until it has
-// succeeded, and is postponed while this process has no lease.
+// poll reads the messages that this node may have missed, until ctx ends.
 func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 	if u.processes == nil {
 		return
 	}
-
-	// Errors are not logged here, because the store reports its own failures.
-	lastPoll, mustCompareAll := time.Now(), false
+	u.lastPass = time.Now()
 	for sleep.For(ctx, unlinkedPollInterval) == nil {
-		now := time.Now()
-		u.watchNeverLinked()
-		mayLackReport := u.former.review(u.processes, now)
-		hasLostRegistryAndLink := u.topology.Healthy() != nil && len(u.names()) > 0
-		hasLostLease := !u.processes.IsHeldSince(lastPoll)
-		if mayLackReport || hasLostRegistryAndLink || hasLostLease {
-			mustCompareAll = true
-		}
-		lastPoll = now
+		u.makePass(ctx, hub)
+	}
+}
 
-		mayServe := u.processes.Err() == nil
-		if mustCompareAll && mayServe {
-			err := hub.ResyncAll(ctx)
-			// Messages may be missed until the registry or the link is back, so one more pass follows.
-			mustCompareAll = hasLostRegistryAndLink || err != nil
-		} else {
-			_ = hub.ResyncChanged(ctx, u.keys(hub))
-		}
+// makePass is one pass of poll. It logs no errors, because the store reports its own failures.
+func (u *unlinkedOwners) makePass(ctx context.Context, hub *channel.Hub) {
+	now := time.Now()
+	u.watchNeverLinked()
+	u.former.observe(u.processes, now)
+
+	// A former owner may have crashed before it could report its messages.
+	mayLackReport := u.former.takeAlarm()
+	// In these two cases, other nodes may have owned this node's keys for a while without any change
+	// of its own ring, and they report only their recent messages.
+	hasLostRegistryAndLink := u.topology.Healthy() != nil && len(u.names()) > 0
+	hasLostLease := !u.processes.IsHeldSince(u.lastPass) // for example, because it was frozen
+	if mayLackReport || hasLostRegistryAndLink || hasLostLease {
+		u.isFullComparisonDue = true
+	}
+	u.lastPass = now
+
+	// A full comparison waits until this process has its lease again.
+	hasLease := u.processes.Err() == nil
+	if !u.isFullComparisonDue || !hasLease {
+		_ = hub.ResyncChanged(ctx, u.keys(hub))
+		return
+	}
+
+	// Messages may be missed until the registry or the link is back, so one more comparison follows.
+	if err := hub.ResyncAll(ctx); err == nil && !hasLostRegistryAndLink {
+		u.isFullComparisonDue = false
 	}
 }
 

@@ -9,11 +9,15 @@ import (
 
 // view is an immutable snapshot of the nodes and of the assignment of keys to them.
 //
-// A view has two hash rings. fullRing is the ring of all registered nodes, including comet
-// processes of gopush-cluster. Web processes of gopush-cluster route clients and pushes by that
-// ring. The field "ring" is the ring of only the gopush nodes, and determines the owner of a key.
-// It is needed because comet processes cannot order or store messages for gopush. Without comet
-// processes, the two rings are the same. Both omit the nodes that have crashed; see takeover.go.
+// A view has two hash rings, because a cluster may contain comet processes of gopush-cluster, which
+// cannot order or store messages for gopush:
+//
+//	Field    | Has the nodes         | Assigns to a key
+//	ring     | gopush nodes          | its owner
+//	fullRing | also comet processes  | the node for its subscribers, as gopush-cluster does
+//
+// Without comet processes, both fields point to the same ring. Both rings omit the nodes that have
+// crashed; see takeover.go.
 type view struct {
 	nodes    []Node                // all registered nodes, including comet processes
 	fullRing *ring.Ring            // ring of all registered nodes; nil if no node is known

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"gopush/internal/cluster/link"
 )
@@ -14,31 +12,38 @@ import (
 // voters finds out whether the other nodes accept this one.
 type voters struct {
 	*localNode
-	topology *topology
-	// lastRefusal is when this node's exclusion began or was last prolonged; see updateLastRefusal.
-	// It is nil unless the node is excluded, and is reset when the node starts to own keys.
-	lastRefusal atomic.Pointer[time.Time]
+	topology  *topology
+	exclusion exclusion
 }
 
-// collect asks all other nodes whether they accept this one. If onlyJoined is set, it omits
-// nodes that are known to own no keys.
-func (vs *voters) collect(ctx context.Context, onlyJoined bool) (all []vote) {
+// An electorate says whose votes a joining node collects.
+type electorate uint8
+
+const (
+	// runningCluster is asked while this node is not in the registry yet, so all the others have
+	// registered before it. The votes of nodes that say that they own no keys are omitted.
+	runningCluster electorate = iota
+	// allNodes includes the nodes that are starting at the same time as this one.
+	allNodes
+)
+
+// collect asks the other nodes concurrently whether they accept this one.
+func (vs *voters) collect(ctx context.Context, asked electorate) []vote {
 	ctx, cancel := context.WithTimeout(ctx, silentBeats*vs.beat)
 	defer cancel()
+
 	others := vs.otherNodes()
-	all = make([]vote, len(others))
-	// onlyJoined is set only before this node registers, and never with a static list. All the other
-	// nodes have then registered before this one.
-	registeredFirst := onlyJoined
+	votes := make([]vote, len(others))
 	var wg sync.WaitGroup
 	for i, n := range others {
-		wg.Go(func() { all[i] = vs.requestVote(ctx, n.Name, registeredFirst) })
+		wg.Go(func() { votes[i] = vs.requestVote(ctx, n.Name, asked) })
 	}
 	wg.Wait()
-	if onlyJoined {
-		all = slices.DeleteFunc(all, func(o vote) bool { return o.hasAnswered() && !o.joined })
+
+	if asked == runningCluster {
+		return slices.DeleteFunc(votes, func(o vote) bool { return o.hasAnswered() && !o.joined })
 	}
-	return all
+	return votes
 }
 
 // otherNodes returns the registered or statically listed gopush nodes whose name differs from this
@@ -54,11 +59,9 @@ func (vs *voters) otherNodes() (others []Node) {
 	return others
 }
 
-// requestVote asks the named node whether it accepts this node. The argument registeredFirst is true
-// if the named node is in the registry and this node is not yet. If an untrusted certificate
-// prevents the link, the named node cannot say whether it owns keys. It is then assumed to own keys
-// if it has registered first.
-func (vs *voters) requestVote(ctx context.Context, name string, registeredFirst bool) vote {
+// requestVote asks the named node whether it accepts this node. Without a link, the reason for the
+// link's failure is the answer.
+func (vs *voters) requestVote(ctx context.Context, name string, asked electorate) vote {
 	l := vs.links.To(name)
 	if l == nil {
 		return vote{name: name, status: voteSilent}
@@ -67,21 +70,19 @@ func (vs *voters) requestVote(ctx context.Context, name string, registeredFirst 
 		return askLinkedNode(ctx, l)
 	}
 
-	// If expired certificates prevent the link, the other node normally counts as absent, so that
-	// this node can start without it. That does not apply to a node that has registered first: it is
-	// serving, and this node would only take keys away from it.
-	if l.Expired() && !registeredFirst {
+	// Expired certificates must not keep nodes from starting. But they do keep this node out of a
+	// running cluster, from which it would only take keys away.
+	if l.Expired() && asked == allNodes {
 		return vote{name: name, status: voteAbsent}
 	}
 
 	if reason, joined := l.Refused(); reason != nil {
-		// The refusing node is itself kept out of the cluster, and is waiting in case the nodes that
-		// refused it are only restarting. This node may be one of them, back from its restart. Ignore
-		// the refusal, or the node that was kept out would take over.
-		if l.RefusedByExcludedNode() && !vs.isExcluded() {
+		// An excluded node must not keep out an owner that is back from a restart; see exclusion.
+		if l.RefusedByExcludedNode() && !vs.exclusion.isActive() {
 			return vote{name: name, status: voteAbsent}
 		}
-		isAssumedOwner := registeredFirst && l.Untrusted()
+		// With an untrusted certificate, a node cannot say whether it owns keys.
+		isAssumedOwner := asked == runningCluster && l.Untrusted()
 		return refusingVote(name, joined || isAssumedOwner, reason)
 	}
 
@@ -137,46 +138,3 @@ func (vs *voters) fromLink(name string) vote {
 	}
 	return vote{name: name, status: voteSilent}
 }
-
-// A node is excluded, or kept out, if nodes that own keys refuse it. An excluded node must not take
-// over while those nodes restart: it would then own the keys, and would refuse the restarted nodes
-// because its settings differ. It therefore waits until they have been gone for exclusionBeats.
-// During this wait, other nodes ignore its refusals.
-
-// updateLastRefusal begins, prolongs or ends the exclusion of this node. A refusal by a node without
-// keys prolongs it, because that node may be a former owner that is restarting.
-//
-//	Refused by                          | Not excluded | Excluded
-//	a node that owns keys               | begin        | prolong
-//	another node that is not excluded   | nothing      | prolong
-//	nobody, or only by an excluded node | nothing      | end after exclusionBeats
-func (vs *voters) updateLastRefusal() {
-	byOwner, byNonExcluded := false, false
-	for _, l := range vs.links.All() {
-		reason, joined := l.Refused()
-		if reason == nil {
-			continue
-		}
-		if joined {
-			byOwner = true
-		}
-		if !l.RefusedByExcludedNode() {
-			byNonExcluded = true
-		}
-	}
-
-	now, last := time.Now(), vs.lastRefusal.Load()
-	isExcluded := last != nil
-	switch {
-	case byOwner:
-		vs.lastRefusal.Store(&now)
-	case isExcluded && byNonExcluded:
-		vs.lastRefusal.Store(&now)
-	case isExcluded && now.Sub(*last) >= exclusionBeats*vs.beat:
-		vs.lastRefusal.Store(nil)
-	}
-}
-
-// isExcluded reports whether nodes that own keys refuse this node, or refused it so recently that
-// they may only be restarting.
-func (vs *voters) isExcluded() bool { return vs.lastRefusal.Load() != nil }

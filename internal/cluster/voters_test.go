@@ -26,7 +26,7 @@ func TestVoteFollowsStateOfLink(t *testing.T) {
 		{"wrong-excluded", voteAbsent, false},
 	} {
 		among(t, row.peer, func(t *testing.T, s *surroundings) {
-			got := s.voters.requestVote(t.Context(), row.peer, true)
+			got := s.voters.requestVote(t.Context(), row.peer, runningCluster)
 			if got.status != row.status || got.joined != row.joined {
 				t.Errorf("the vote of %s is %+v, want the status %d and joined = %t", row.peer, got, row.status, row.joined)
 			}
@@ -61,12 +61,12 @@ func TestExclusionBeginsLastsAndEnds(t *testing.T) {
 	} {
 		among(t, row.peers, func(t *testing.T, s *surroundings) {
 			if row.before != notExcluded {
-				s.voters.lastRefusal.Store(new(time.Now().Add(-row.before)))
+				s.voters.exclusion.lastRefusal.Store(new(time.Now().Add(-row.before)))
 			}
 
-			s.voters.updateLastRefusal()
+			s.voters.exclusion.update(s.links.All(), s.beat)
 			got := time.Duration(notExcluded)
-			if last := s.voters.lastRefusal.Load(); last != nil {
+			if last := s.voters.exclusion.lastRefusal.Load(); last != nil {
 				got = time.Since(*last)
 			}
 			if got != row.want {
@@ -114,7 +114,7 @@ func TestWhenNodeIsCutOff(t *testing.T) {
 		among(t, row.peers, func(t *testing.T, s *surroundings) {
 			s.processes.err = row.store
 			s.registry.err = row.registry
-			s.notAdmitted.Store(&row.before)
+			s.notAdmitted.Store(row.before)
 			if row.isStatic {
 				s.list.registry = unusedList{}
 			}
@@ -159,4 +159,32 @@ func TestNodeThatReachesNoRunningNodeStaysOut(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNodesWithoutKeysVoteOnlyAmongAllNodes(t *testing.T) {
+	t.Parallel()
+	for asked, want := range map[electorate][]string{
+		runningCluster: {"mute", "owner"},
+		allNodes:       {"mute", "owner", "starting"},
+	} {
+		among(t, "mute owner starting", func(t *testing.T, s *surroundings) {
+			var got []string
+			for _, o := range s.voters.collect(t.Context(), asked) {
+				got = append(got, o.name)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("collect(%d) has the votes of %q, want %q", asked, got, want)
+			}
+		})
+	}
+}
+
+func TestExcludedNodeHeedsRefusalOfAnotherOne(t *testing.T) {
+	t.Parallel()
+	among(t, "wrong-excluded", func(t *testing.T, s *surroundings) {
+		s.voters.exclusion.lastRefusal.Store(new(time.Now()))
+		if got := s.voters.requestVote(t.Context(), "wrong-excluded", allNodes); got.status != voteRefuse {
+			t.Errorf("the vote is %+v, want a refusal", got)
+		}
+	})
 }

@@ -5,14 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/base/pace"
 	"gopush/internal/base/sleep"
 	"gopush/internal/channel"
-	"gopush/internal/message"
 )
 
 // A push whose owner cannot be reached waits until the owner is back or its key has a new one.
@@ -26,11 +23,6 @@ import (
 // Waiting pushes are started in the order of their arrival, by a single goroutine.
 
 const (
-	// maxWaitingBytes limits the memory of the waiting pushes. Further pushes fail at once. It is
-	// below the limit of a link's queue, so that one new owner can take them all.
-	maxWaitingBytes = 32 << 20
-	// waitingPushOverhead is the approximate memory of a waiting push without its key and payload.
-	waitingPushOverhead = 512
 	// waitingPollInterval is the pause between two checks of the waiting pushes.
 	waitingPollInterval = 20 * time.Millisecond
 	// waitingRefreshInterval is how often the registry is read while pushes wait. A push waits only
@@ -38,98 +30,6 @@ const (
 	// node could learn of the new owner too late.
 	waitingRefreshInterval = 250 * time.Millisecond
 )
-
-// waitingPushes holds the pushes that wait for the owners of their keys.
-type waitingPushes struct {
-	count atomic.Int64  // the number of pushes; pushes take no lock while it is 0
-	added chan struct{} // wakes Keys.runWaiting; capacity 1
-
-	mu      sync.Mutex
-	arrived []*ownerBatch  // the batches that Keys.runWaiting has not taken yet
-	keys    map[string]int // the number of waiting pushes, by key
-	bytes   int
-	stopped bool
-}
-
-func waitingBytes(pushes []message.Push) (bytes int) {
-	for i := range pushes {
-		bytes += pushes[i].Size() + len(pushes[i].Key) + waitingPushOverhead
-	}
-	return bytes
-}
-
-// add adds a batch, and reports whether there was room for it. If no other batch waits, there is
-// room for a batch of any size.
-func (w *waitingPushes) add(p *ownerBatch) bool {
-	bytes := waitingBytes(p.pushes)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	isFull := w.bytes > 0 && w.bytes+bytes > maxWaitingBytes
-	if w.stopped || isFull {
-		return false
-	}
-
-	if w.keys == nil {
-		w.keys = map[string]int{}
-	}
-	for i := range p.pushes {
-		w.keys[p.pushes[i].Key]++
-	}
-	w.bytes += bytes
-	w.count.Add(int64(len(p.pushes)))
-	w.arrived = append(w.arrived, p)
-	sleep.Signal(w.added)
-	return true
-}
-
-// remove undoes add for a batch of the given size. The argument "keys" has the key of each of its
-// pushes. New pushes to these keys then pass again, unless other pushes to them wait.
-func (w *waitingPushes) remove(keys []string, bytes int) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, key := range keys {
-		w.keys[key]--
-		if w.keys[key] == 0 {
-			delete(w.keys, key)
-		}
-	}
-	w.bytes -= bytes
-	if w.count.Add(-int64(len(keys))) == 0 {
-		w.keys = nil // A map never shrinks.
-	}
-}
-
-// holdsKeyOf reports whether a push to the key of one of the given pushes waits.
-func (w *waitingPushes) holdsKeyOf(pushes []message.Push) bool {
-	if w.count.Load() == 0 {
-		return false
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.ContainsFunc(pushes, func(p message.Push) bool { return w.keys[p.Key] > 0 })
-}
-
-// stop makes all further calls of add fail.
-func (w *waitingPushes) stop() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.stopped = true
-}
-
-// takeArrived adds the new batches to queue, and returns it in the order in which the callers have
-// started the pushes. Pushes that return from a broken link are older than those that already wait.
-func (w *waitingPushes) takeArrived(queue []*ownerBatch) []*ownerBatch {
-	w.mu.Lock()
-	arrived := w.arrived
-	w.arrived = nil
-	w.mu.Unlock()
-	if len(arrived) > 0 {
-		queue = append(queue, arrived...)
-		slices.SortFunc(queue, func(a, b *ownerBatch) int { return cmp.Compare(a.number, b.number) })
-	}
-	return queue
-}
 
 // wait lets the pushes of p wait for their owner. It returns an error if they cannot wait.
 func (k *Keys) wait(p *ownerBatch) error {
@@ -159,22 +59,23 @@ func (k *Keys) runWaiting(ctx context.Context) {
 	var refresh pace.Throttle
 	for ctx.Err() == nil {
 		queue = k.waiting.takeArrived(queue)
-		v, waitingBefore := k.topology.view.Load(), len(queue)
+		v := k.topology.view.Load()
+		waitingBefore := len(queue)
+
+		// Unstored pushes to a new owner would be lost if they came too early; see settling.go.
 		if slices.ContainsFunc(queue, func(p *ownerBatch) bool { return p.hasMovedUnstored(v) }) {
-			k.awaitSettled(ctx, v) // The head of settling.go has the reason.
+			k.awaitSettled(ctx, v)
 			queue = k.waiting.takeArrived(queue)
 		}
+		queue = k.releaseWaiting(v, splitAgain(v, queue))
 
-		queue = k.releaseWaiting(v, queue)
-		// If some batches were released and others remain, the next pass follows without a pause.
+		// After a pass that has made progress, the next one follows without a pause.
+		isStuck := len(queue) == waitingBefore
 		switch {
 		case len(queue) == 0:
 			queue = nil // Free the array.
-			select {
-			case <-k.waiting.added:
-			case <-ctx.Done():
-			}
-		case len(queue) == waitingBefore: // No batch could be released.
+			k.waiting.awaitArrival(ctx)
+		case isStuck:
 			if refresh.Allow(waitingRefreshInterval) {
 				k.topology.refreshRegistry()
 			}
@@ -187,43 +88,29 @@ func (k *Keys) runWaiting(ctx context.Context) {
 }
 
 // releaseWaiting starts the batches whose owners can be reached, and fails those that may not wait
-// any longer. It returns the others. The first matching row applies:
-//
-//	The cluster refuses this node            | fail
-//	The caller has left                      | fail
-//	The owner can be reached                 | start
-//	The batch has waited for maxPushWait     | fail
-//	Any other case                           | keep waiting
+// any longer. It returns the others, in the array of queue.
 func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch) (stillWaiting []*ownerBatch) {
 	now := time.Now()
-	// An owner that returns during this pass must not get a later push before an earlier one.
+	// An owner that was unreachable once stays so for this pass. If it returned meanwhile, it would
+	// otherwise get a later push before an earlier one.
 	unreachable := map[string]bool{}
 	var posted channel.SinkSet
 
-	queue = splitAgain(v, queue)
 	stillWaiting = queue[:0]
 	for _, p := range queue {
 		if !v.reaches(p.owner) {
 			unreachable[p.owner] = true
 		}
-
-		switch refusal := k.refusalError(); {
-		case refusal != nil:
-			posted |= k.release(p, refusal)
-		case p.hasLeft():
-			posted |= k.release(p, p.unreachableError())
-		case !unreachable[p.owner]:
-			posted |= k.release(p, nil)
-		case now.Sub(p.started) >= k.topology.maxPushWait:
-			posted |= k.release(p, p.unreachableError())
-		default:
+		isReachable := !unreachable[p.owner]
+		err := k.findReasonToFail(p, isReachable, now)
+		if err == nil && !isReachable {
 			p.noteWait()
 			stillWaiting = append(stillWaiting, p)
 			continue
 		}
 
-		// The batch has been released. A full hub must drain before it gets the next one.
-		if k.IsFull() {
+		posted |= k.release(p, err)
+		if k.IsFull() { // The hub must drain before it gets the next batch.
 			k.Flush(posted)
 			k.AwaitRoom()
 		}
@@ -232,6 +119,18 @@ func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch) (stillWaiting []*own
 	clear(queue[len(stillWaiting):]) // The array must not keep the released pushes in memory.
 	k.Flush(posted)
 	return stillWaiting
+}
+
+// findReasonToFail returns the error with which the waiting batch p must fail now, or nil.
+func (k *Keys) findReasonToFail(p *ownerBatch, isOwnerReachable bool, now time.Time) error {
+	if err := k.refusalError(); err != nil {
+		return err
+	}
+	hasTimedOut := !isOwnerReachable && now.Sub(p.started) >= k.topology.maxPushWait
+	if p.hasLeft() || hasTimedOut {
+		return p.unreachableError()
+	}
+	return nil
 }
 
 // failWaiting fails all batches of queue, because this node stops.

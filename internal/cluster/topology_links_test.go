@@ -1,0 +1,49 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+)
+
+func TestNewViewWaitsOnlyForLinksThatMayComeUp(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, peer string
+		node       Node
+		isInView   bool
+		want       time.Duration
+	}{
+		{name: "no answer yet", peer: "mute", node: Node{Name: "mute"}, want: newLinkTimeout},
+		{name: "it is not new", peer: "mute", node: Node{Name: "mute"}, isInView: true},
+		{name: "it is this process", peer: "mute", node: Node{Name: "mute", Self: true}},
+		{name: "it is a comet process", peer: "mute", node: Node{Name: "mute", Legacy: true}},
+		{name: "it is not dialled", node: Node{Name: "mute"}},
+		{name: "it is linked", peer: "owner", node: Node{Name: "owner"}},
+		{name: "it refuses the link", peer: "wrong-owner", node: Node{Name: "wrong-owner"}},
+	} {
+		among(t, row.peer, func(t *testing.T, s *surroundings) {
+			if !row.isInView {
+				s.view.Store(new(view))
+			}
+			began := time.Now()
+			s.awaitNewLinks(t.Context(), []Node{row.node})
+			if got := time.Since(began); got != row.want {
+				t.Errorf("%s: the wait takes %v, want %v", row.name, got, row.want)
+			}
+		})
+	}
+}
+
+func TestWhichNodesAreDialled(t *testing.T) {
+	t.Parallel()
+	among(t, "mute owner", func(t *testing.T, s *surroundings) {
+		s.view.Store(new(view))
+		s.registered.Store(&[]Node{{Name: "self", Self: true}, {Name: "comet", Legacy: true}, {Name: "new", Admin: []string{"new"}}})
+		s.dialPeers()
+		for name, want := range map[string]bool{"new": true, "owner": true, "mute": false, "self": false, "comet": false} {
+			if got := s.links.To(name) != nil; got != want {
+				t.Errorf("%s is dialled: %t, want %t", name, got, want)
+			}
+		}
+	})
+}
