@@ -61,30 +61,30 @@ func (v *Reporter) MarkDataLost(now time.Time) {
 // after an outage, it returns the delay after which it must be called again to remove them.
 // Otherwise it returns 0.
 func (v *Reporter) Update(now time.Time, nodes []cluster.Node) time.Duration {
-	nodes = slices.Clone(nodes)
-	kept := 0
+	var kept []cluster.Node
 	if now.Before(v.graceEnd) {
-		nodes, kept = v.withMissingNodes(nodes)
+		kept = v.missingFrom(nodes)
 	}
-	slices.SortFunc(nodes, func(a, b cluster.Node) int { return strings.Compare(a.Name, b.Name) })
-	if !v.hasReported || !reflect.DeepEqual(nodes, v.reported) {
-		v.hasReported, v.reported = true, nodes
-		v.OnChange(slices.Clone(nodes))
+	all := append(slices.Clone(nodes), kept...)
+	slices.SortFunc(all, func(a, b cluster.Node) int { return strings.Compare(a.Name, b.Name) })
+
+	if !v.hasReported || !reflect.DeepEqual(all, v.reported) {
+		v.hasReported, v.reported = true, all
+		v.OnChange(slices.Clone(all))
 	}
-	if kept == 0 {
+
+	if len(kept) == 0 {
 		return 0
 	}
 	return v.graceEnd.Sub(now)
 }
 
-// withMissingNodes appends the previously reported nodes that are missing from the given list. It
-// returns the extended list and the number of nodes added.
-func (v *Reporter) withMissingNodes(nodes []cluster.Node) (_ []cluster.Node, kept int) {
+// missingFrom returns the previously reported nodes that are not among the given ones.
+func (v *Reporter) missingFrom(nodes []cluster.Node) (missing []cluster.Node) {
 	for _, old := range v.reported {
 		if !slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Name == old.Name }) {
-			nodes = append(nodes, old)
-			kept++
+			missing = append(missing, old)
 		}
 	}
-	return nodes, kept
+	return missing
 }

@@ -28,11 +28,11 @@ func (r *Requests) Woken() <-chan struct{} { return r.wake }
 // Register sets the record of c, and waits until the registry's goroutine has written it. If ctx
 // ends first, the registration is cancelled.
 func (r *Requests) Register(ctx context.Context, c *Registration, record []byte) error {
-	done := c.set(record)
+	done := c.add(record)
 	r.Wake()
 	err := r.await(ctx, done)
 	if err != nil {
-		c.set(nil)
+		c.remove()
 		r.Wake()
 	}
 	return err
@@ -43,7 +43,7 @@ func (r *Requests) Register(ctx context.Context, c *Registration, record []byte)
 func (r *Requests) Leave(ctx context.Context, registrations ...*Registration) error {
 	var pending []<-chan struct{}
 	for _, c := range registrations {
-		pending = append(pending, c.set(nil))
+		pending = append(pending, c.remove())
 	}
 	r.Wake()
 	for _, done := range pending {

@@ -17,16 +17,20 @@ type registration struct {
 }
 
 // isWanted reports whether this process currently wants to have an entry under c.dir.
-func (c *registration) isWanted() bool {
-	data, _ := c.Pending()
-	return data != nil
-}
+func (c *registration) isWanted() bool { return c.Pending().Action == registry.Add }
 
-// applyRegistration creates or removes this process's znode, as the registration c requests. If the
-// argument "allowed" is false, it removes the znode even if c requests one.
-func (s *session) applyRegistration(c *registration, allowed bool) error {
+// A permission says whether a requested znode may exist at present.
+type permission uint8
+
+const (
+	allowed  permission = iota
+	withheld            // the znode is removed, and a caller that requests it keeps waiting
+)
+
+// applyRegistration creates or removes this process's znode, as the registration c requests.
+func (s *session) applyRegistration(c *registration, p permission) error {
 	for {
-		if changed, err := s.stepRegistration(c, allowed); err != nil || !changed {
+		if changed, err := s.stepRegistration(c, p); err != nil || !changed {
 			return err
 		}
 	}
@@ -34,9 +38,9 @@ func (s *session) applyRegistration(c *registration, allowed bool) error {
 
 // stepRegistration performs one step of applyRegistration. It reports whether it changed anything,
 // in which case another step is needed.
-func (s *session) stepRegistration(c *registration, allowed bool) (changed bool, err error) {
-	data, done := c.Pending()
-	if done == nil {
+func (s *session) stepRegistration(c *registration, p permission) (changed bool, err error) {
+	request := c.Pending()
+	if request.Action == registry.None {
 		return false, nil
 	}
 	d := s.dir(c.dir)
@@ -47,16 +51,17 @@ func (s *session) stepRegistration(c *registration, allowed bool) (changed bool,
 	if err != nil {
 		return false, err
 	}
-	if data != nil && allowed {
-		changed, err = s.ensureOneChild(d, own, data)
-	} else {
-		changed, err = s.removeOwnChildren(d, own)
-	}
 
-	isSettled := err == nil && !changed
-	isWithheld := data != nil && !allowed // The caller keeps waiting until the znode is allowed.
-	if isSettled && !isWithheld {
-		c.MarkApplied(done)
+	switch {
+	case request.Action == registry.Remove:
+		changed, err = s.removeOwnChildren(d, own)
+	case p == withheld:
+		return s.removeOwnChildren(d, own) // The request to add the znode stays unapplied.
+	default:
+		changed, err = s.ensureOneChild(d, own, request.Record)
+	}
+	if err == nil && !changed {
+		c.MarkApplied(request)
 	}
 	return changed, err
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -25,38 +23,28 @@ const (
 	retryDelay = 500 * time.Millisecond
 	// shutdownTimeout is how long requests in progress may take at shutdown.
 	shutdownTimeout = time.Second
-	// A session is replaced if the servers have refused it maxRefusals times in a row, over a period
-	// of at least minRefusalTimeouts session timeouts. Servers refuse a session forever if they have
-	// lost data that this process has seen. The minimum period is needed because servers also refuse a
-	// session temporarily, while they start or have no quorum.
-	maxRefusals        = 5
-	minRefusalTimeouts = 5
 )
 
 // session holds a ZooKeeper client and the data read through it. The client's ZooKeeper session may
 // expire and be replaced.
 type session struct {
-	r        *Registry
-	conn     *zk.Conn
-	events   <-chan zk.Event
-	dialer   *dialer
-	dirs     map[string]*dir // cached znodes, by path; only session.run uses this group of fields
-	loggedIn bool            // logIn has succeeded
-	serves   bool            // this process serves under its node's name
-	denied   bool            // ZooKeeper has denied a required operation
+	r      *Registry
+	conn   *zk.Conn
+	events <-chan zk.Event
+	dialer *dialer
+	inbox  inbox
 
-	mu           sync.Mutex
-	firedWatches map[string]bool // paths whose watches have fired
-	reconnected  bool            // the client has reconnected
-	expired      bool            // the session has expired, and all watches with it
-	refused      int             // consecutive connections that did not establish a session
-	firstRefusal time.Time       // time of the first connection that the field "refused" counts
+	// Only session.run uses these fields.
+	dirs     map[string]*dir // cached znodes, by path
+	loggedIn bool            // logIn has succeeded
+	serves   bool            // in the last round, this process served under its node's name
+	denied   bool            // ZooKeeper has denied a required operation
 }
 
 // connect creates a client. It never fails, because the client keeps trying the servers in the
 // background.
 func (r *Registry) connect() *session {
-	s := &session{r: r, dialer: &dialer{timeout: r.timeout, tls: r.cfg.Access.TLS, health: r.health}, dirs: map[string]*dir{}, firedWatches: map[string]bool{}}
+	s := &session{r: r, dialer: &dialer{timeout: r.timeout, tls: r.cfg.Access.TLS, health: r.health}, dirs: map[string]*dir{}}
 	conn, events, err := zk.Connect(r.cfg.Servers, r.cfg.Timeout, zk.WithHostProvider(s.dialer), zk.WithDialer(s.dialer.dial),
 		zk.WithEventCallback(s.handleEvent), zk.WithLogger(debugLogger{r.cfg.Log}), zk.WithLogInfo(false))
 	if err != nil {
@@ -97,7 +85,7 @@ func (s *session) close() {
 
 // handleEvent handles an event from the client. It does not block.
 func (s *session) handleEvent(e zk.Event) {
-	s.recordEvent(e)
+	s.inbox.add(e)
 	switch {
 	case e.Type != zk.EventSession: // A watch has fired, which needs only the wake-up.
 	case e.State == zk.StateExpired:
@@ -111,33 +99,6 @@ func (s *session) handleEvent(e zk.Event) {
 	s.r.requests.Wake()
 }
 
-// recordEvent stores an event for applyEvents and isRefusedPermanently.
-func (s *session) recordEvent(e zk.Event) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case e.Type != zk.EventSession:
-		s.firedWatches[e.Path] = true
-	case e.State == zk.StateExpired:
-		s.expired = true
-	case e.State == zk.StateHasSession:
-		s.refused, s.reconnected = 0, true
-	case e.State == zk.StateConnected:
-		// A connection counts as refused until StateHasSession follows.
-		s.refused++
-		if s.refused == 1 {
-			s.firstRefusal = time.Now()
-		}
-	}
-}
-
-// isRefusedPermanently reports whether the servers seem to refuse this session permanently.
-func (s *session) isRefusedPermanently() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.refused >= maxRefusals && time.Since(s.firstRefusal) >= minRefusalTimeouts*s.r.timeout.Get()
-}
-
 // run calls session.reconcile periodically and after each wake-up, until ctx ends or the servers
 // refuse the session permanently.
 func (s *session) run(ctx context.Context, reporter *registry.Reporter) {
@@ -145,7 +106,7 @@ func (s *session) run(ctx context.Context, reporter *registry.Reporter) {
 	defer reread.Stop()
 	nextRound := time.NewTimer(0)
 	defer nextRound.Stop()
-	for ctx.Err() == nil && !s.isRefusedPermanently() {
+	for ctx.Err() == nil && !s.inbox.isRefusedPermanently(s.r.timeout.Get()) {
 		select {
 		case <-ctx.Done():
 			return
@@ -174,7 +135,7 @@ func (s *session) reconcile(reporter *registry.Reporter) time.Duration {
 	if err := s.logIn(); err != nil {
 		return s.handleError(err)
 	}
-	s.applyEvents()
+	s.inbox.applyTo(s.dirs)
 	wait, err := s.registerAndReport(reporter)
 	if err != nil {
 		return s.handleError(err)
@@ -186,14 +147,14 @@ func (s *session) reconcile(reporter *registry.Reporter) time.Duration {
 	return wait
 }
 
-// registerAndReport corrects this process's registrations and reports the nodes. The process is
-// registered for MessageRPC only while it serves under its node's name, because otherwise it owns
-// no keys and cannot store messages. The MessageRPC registration is therefore added last, after the
-// nodes have been reported to the cluster, and is removed first.
+// registerAndReport corrects this process's registrations and reports the nodes. It returns the delay
+// until the next round, or 0 to wait for an event.
+//
+// A process that does not serve under its node's name owns no keys, and cannot store messages. So its
+// registration for MessageRPC is removed before that of the node, and is added only after the nodes
+// have been reported to the cluster.
 func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Duration, err error) {
-	const allowed, withheld = true, false
-	mayServeMessages := s.serves && s.r.node.isWanted() // s.serves is still that of the last round.
-	if !mayServeMessages {
+	if keepsServing := s.serves && s.r.node.isWanted(); !keepsServing {
 		if err := s.applyRegistration(s.r.message, withheld); err != nil {
 			return 0, err
 		}
@@ -201,6 +162,7 @@ func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Dura
 	if err := s.applyRegistration(s.r.node, allowed); err != nil {
 		return 0, err
 	}
+
 	nodes, err := s.nodes()
 	if err != nil {
 		return 0, err
@@ -208,12 +170,17 @@ func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Dura
 	if err := s.readMessageProcesses(); err != nil {
 		return 0, err
 	}
-	wait = reporter.Update(time.Now(), nodes)
+	graceLeft := reporter.Update(time.Now(), nodes)
+
 	s.serves = slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Self })
-	if err := s.applyRegistration(s.r.message, s.serves); err != nil {
+	forMessages := withheld
+	if s.serves {
+		forMessages = allowed
+	}
+	if err := s.applyRegistration(s.r.message, forMessages); err != nil {
 		return 0, err
 	}
-	return shorterDelay(wait, s.removeDeadNodes(time.Now())), nil
+	return shorterDelay(graceLeft, s.removeDeadNodes(time.Now())), nil
 }
 
 // shorterDelay returns the shorter of two delays, where 0 means never.
@@ -236,104 +203,4 @@ func (s *session) handleError(err error) time.Duration {
 		s.r.health.MarkDown(fmt.Errorf("ZooKeeper at %s denies this node a permission that it needs: %w; see cluster.registry_username", strings.Join(s.r.cfg.Servers, ", "), err))
 	}
 	return retryDelay
-}
-
-// applyEvents applies the recorded events to the cached directories, so that the affected ones are
-// read again.
-func (s *session) applyEvents() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for path := range s.firedWatches {
-		if d := s.dirs[path]; d != nil {
-			d.watched = false
-		}
-	}
-	clear(s.firedWatches)
-	for _, d := range s.dirs {
-		if s.reconnected {
-			d.stale = true
-		}
-		if s.expired {
-			d.watched = false
-		}
-	}
-	s.reconnected, s.expired = false, false
-}
-
-// A killed process leaves the znode of its node behind, without children. Web processes of
-// gopush-cluster keep assigning keys to that node forever, and pushes to those keys fail. Every
-// gopush node therefore removes the empty znodes of nodes that it finds.
-
-const (
-	// deadNodeDelay is how long the znode of a node must be without children before it is removed,
-	// if the node once had a process. The delay allows a restarting process to register.
-	deadNodeDelay = 3 * time.Second
-	// If a node has never had a process, its empty znode is removed after unusedRereads times
-	// Config.Reread, instead of after deadNodeDelay. The delay is longer because a starting comet
-	// process of gopush-cluster creates the node's znode before it registers, and exits if that
-	// znode disappears.
-	unusedRereads = 3
-)
-
-// removeDeadNodes removes nodes that have had no process for long enough. It returns the delay
-// until the next node is due, or 0 if none is waiting.
-func (s *session) removeDeadNodes(now time.Time) (nextCheck time.Duration) {
-	for _, d := range s.dirs {
-		if !s.isAbandoned(d) {
-			d.emptySince = time.Time{}
-			continue
-		}
-		if d.emptySince.IsZero() {
-			d.emptySince = now
-		}
-		delay := unusedRereads * s.r.cfg.Reread
-		if d.hadChildren {
-			delay = deadNodeDelay
-		}
-		if left := d.emptySince.Add(delay).Sub(now); left > 0 {
-			nextCheck = shorterDelay(nextCheck, left)
-			continue
-		}
-		d.emptySince = now // restart the delay in case the removal fails
-		s.removeEmpty(d)
-	}
-	return nextCheck
-}
-
-// isAbandoned reports whether d is the znode of a node that is known to have no process.
-func (s *session) isAbandoned(d *dir) bool {
-	isNode := path.Dir(d.path) == s.r.root
-	isKnownToBeEmpty := d.watched && len(d.children) == 0
-	isAboutToBeUsed := d.path == s.r.node.dir && s.r.node.isWanted()
-	return isNode && isKnownToBeEmpty && !isAboutToBeUsed
-}
-
-// readMessageProcesses reads the registered message processes of gopush-cluster.
-func (s *session) readMessageProcesses() error {
-	d := s.dir(s.r.message.dir)
-	if err := s.list(d); err != nil {
-		return err
-	}
-	var found []string
-	for _, name := range d.children {
-		c, exists, err := s.read(d, name)
-		if err != nil {
-			return err
-		}
-		isLegacy := c.id == "" // Only gopush writes an ID.
-		if exists && !c.invalid && isLegacy {
-			found = append(found, c.rpc[0])
-		}
-	}
-	s.r.processes.Store(&found)
-	return nil
-}
-
-// MessageProcesses returns the net/rpc addresses (HOST:PORT) of the known message processes of
-// gopush-cluster.
-func (r *Registry) MessageProcesses() []string {
-	if found := r.processes.Load(); found != nil {
-		return *found
-	}
-	return nil
 }

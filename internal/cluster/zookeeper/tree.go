@@ -2,13 +2,13 @@ package zookeeper
 
 import (
 	"errors"
+	"maps"
 	"path"
 	"slices"
 	"time"
 
 	"github.com/go-zookeeper/zk"
 
-	"gopush/internal/cluster"
 	"gopush/internal/cluster/registry"
 )
 
@@ -54,24 +54,32 @@ func (s *session) dir(path string) *dir {
 // list reads the children of d if they may have changed, and watches them. A missing znode has no
 // children, and stays unwatched.
 func (s *session) list(d *dir) error {
-	if d.watched && !d.stale {
+	if !d.watched {
+		return s.listAndWatch(d)
+	}
+	if !d.stale {
 		return nil
 	}
-	if d.watched {
-		// Read without a second watch first, because watches would pile up in the client.
-		children, stat, err := s.conn.Children(d.path)
-		slices.Sort(children)
-		isUnchanged := err == nil && stat.Czxid == d.czxid && slices.Equal(children, d.children)
-		if isUnchanged {
-			d.stale = false
-			return nil
-		}
-		if err != nil && !errors.Is(err, zk.ErrNoNode) {
-			return err
-		}
-		// The children changed although the watch has not fired, so the watch may have been lost.
-		// Set another watch; it is harmless if both fire.
+
+	// Check the cache without a second watch, because watches would pile up in the client.
+	children, stat, err := s.conn.Children(d.path)
+	if err != nil && !errors.Is(err, zk.ErrNoNode) {
+		return err
 	}
+	slices.Sort(children)
+	isUnchanged := err == nil && stat.Czxid == d.czxid && slices.Equal(children, d.children)
+	if isUnchanged {
+		d.stale = false
+		return nil
+	}
+
+	// The children changed although the watch has not fired, so the watch may have been lost. It is
+	// harmless if both watches fire.
+	return s.listAndWatch(d)
+}
+
+// listAndWatch reads the children of d, and sets a watch on them.
+func (s *session) listAndWatch(d *dir) error {
 	children, stat, _, err := s.conn.ChildrenW(d.path)
 	if errors.Is(err, zk.ErrNoNode) {
 		*d = dir{path: d.path, data: map[string]entry{}}
@@ -80,20 +88,26 @@ func (s *session) list(d *dir) error {
 	if err != nil {
 		return err
 	}
+	d.watched, d.stale = true, false
+	d.setChildren(children, stat)
+	return nil
+}
+
+// setChildren records the children that the znode has, and forgets the content of former ones.
+func (d *dir) setChildren(children []string, stat *zk.Stat) {
 	if d.czxid != stat.Czxid {
 		clear(d.data) // The znode is a new one, whose children may have the same names.
 	}
 	slices.Sort(children)
-	d.watched, d.stale = true, false
 	d.czxid = stat.Czxid
 	d.children = children
 	d.hadChildren = stat.Cversion > 0 // Cversion counts the changes of the children.
-	for name := range d.data {
-		if _, found := slices.BinarySearch(children, name); !found {
-			delete(d.data, name)
-		}
-	}
-	return nil
+	maps.DeleteFunc(d.data, func(name string, _ entry) bool { return !d.hasChild(name) })
+}
+
+func (d *dir) hasChild(name string) bool {
+	_, found := slices.BinarySearch(d.children, name)
+	return found
 }
 
 // read returns the content of a child, or false if the child no longer exists.
@@ -136,66 +150,6 @@ func (s *session) ownChildren(d *dir) (own []string, err error) {
 		}
 	}
 	return own, nil
-}
-
-// servingNode returns the node that the first valid child of d describes, or false if there is
-// none.
-func (s *session) servingNode(d *dir) (cluster.Node, bool, error) {
-	for _, name := range d.children {
-		c, exists, err := s.read(d, name)
-		if err != nil {
-			return cluster.Node{}, false, err
-		}
-		if exists && !c.invalid {
-			n := c.process.Node
-			n.Self = c.id == s.r.id
-			return n, true, nil
-		}
-	}
-	return cluster.Node{}, false, nil
-}
-
-// nodes reads the serving nodes.
-func (s *session) nodes() (nodes []cluster.Node, err error) {
-	root := s.dir(s.r.root)
-	if err := s.list(root); err != nil {
-		return nil, err
-	}
-	// list leaves only a missing znode unwatched, and its children cannot be watched until it exists.
-	if isMissing := !root.watched; isMissing {
-		if err := s.createPersistent(root.path); err != nil {
-			return nil, err
-		}
-		if err := s.list(root); err != nil {
-			return nil, err
-		}
-	}
-	for _, name := range root.children {
-		d := s.dir(path.Join(root.path, name))
-		if err := s.list(d); err != nil {
-			return nil, err
-		}
-		n, serves, err := s.servingNode(d)
-		if err != nil {
-			return nil, err
-		}
-		if serves && registry.CheckName(name) == nil {
-			nodes = append(nodes, n)
-		}
-	}
-	s.dropRemovedNodes(root)
-	return nodes, nil
-}
-
-// dropRemovedNodes drops the caches of nodes that no longer exist.
-func (s *session) dropRemovedNodes(root *dir) {
-	for p := range s.dirs {
-		_, found := slices.BinarySearch(root.children, path.Base(p))
-		isOtherNode := path.Dir(p) == root.path && p != s.r.node.dir
-		if isOtherNode && !found {
-			delete(s.dirs, p)
-		}
-	}
 }
 
 // invalidateCaches makes the next reconcile read all znodes again.
