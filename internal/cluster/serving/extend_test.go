@@ -11,17 +11,17 @@ import (
 func TestOnlyAHeldLeaseIsExtended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(Config{})
-		l.ends.Store(int64(time.Second))
+		l.term.ends.Store(int64(time.Second))
 
-		l.extend(int64(3 * time.Second))
-		l.extend(int64(time.Second)) // An earlier end changes nothing.
+		l.term.extend(int64(3 * time.Second))
+		l.term.extend(int64(time.Second)) // An earlier end changes nothing.
 		time.Sleep(2 * time.Second)
 		if !l.IsHeld() {
 			t.Error("a lease that was extended in time has ended")
 		}
 
 		time.Sleep(time.Second)
-		l.extend(int64(time.Minute))
+		l.term.extend(int64(time.Minute))
 		if l.IsHeld() {
 			t.Error("a lease that had ended is held again")
 		}

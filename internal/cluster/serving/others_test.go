@@ -45,7 +45,7 @@ func TestListOfOthersIsCompleteAfterReadOrWithLease(t *testing.T) {
 				l.storeErr.Store(&row.renewalErr)
 			}
 			if row.isHeld {
-				l.ends.Store(int64(time.Hour))
+				l.term.ends.Store(int64(time.Hour))
 			}
 
 			if _, got := l.Others(t.Context()); got != row.want {
@@ -71,9 +71,9 @@ func TestCallerSharesOnlyReadsThatAreNewEnough(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := new(slowStore)
 			l := New(Config{Store: s})
-			l.readAt = time.Now().Add(row.readAt)
-			l.failedAt = time.Now().Add(row.failedAt)
-			l.readErr = row.readErr
+			l.reads.lastBegan = time.Now().Add(row.readAt)
+			l.reads.failedAt = time.Now().Add(row.failedAt)
+			l.reads.lastErr = row.readErr
 
 			_ = l.Refresh(t.Context())
 			if s.reads != row.wantReads {
@@ -110,14 +110,14 @@ func TestEndedRecordEndsOnlyItsOwnLease(t *testing.T) {
 			s := new(slowStore)
 			self := cluster.Process{Name: "a", Instance: "a"}
 			l := New(Config{Store: s, Self: self})
-			l.ends.Store(int64(time.Hour))
-			s.list = []store.Lease{record{Process: self, Ended: true}.lease(*l.id.Load())}
+			l.term.ends.Store(int64(time.Hour))
+			s.list = []store.Lease{record{Process: self, Ended: true}.lease(l.own.currentID())}
 
 			var reading sync.WaitGroup
 			reading.Go(func() { _ = l.Refresh(t.Context()) })
 			synctest.Wait()
 			if beginsNewLease {
-				l.id.Store(new(idPrefix + "next"))
+				l.own.chooseID()
 			}
 			reading.Wait()
 

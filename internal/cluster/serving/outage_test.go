@@ -70,7 +70,7 @@ func TestOthersAreAskedOnlyWhileRenewalIsOverdue(t *testing.T) {
 				isAsked = true
 				return nil, nil
 			}
-			l.ends.Store(int64(left))
+			l.term.ends.Store(int64(left))
 
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
@@ -85,7 +85,7 @@ func TestOthersAreAskedOnlyWhileRenewalIsOverdue(t *testing.T) {
 func TestYieldingProcessGetsNoTime(t *testing.T) {
 	t.Parallel()
 	l := newLeaseAmong("3s")
-	l.yields.Store(true)
+	l.own.yields.Store(true)
 	if got := l.askForTime(t.Context()); got != 0 {
 		t.Errorf("askForTime() = %v, want 0", got)
 	}

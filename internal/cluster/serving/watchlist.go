@@ -3,7 +3,6 @@ package serving
 import (
 	"maps"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/cluster"
@@ -16,12 +15,8 @@ type watchlist struct {
 	entries map[string]*entry // by the ID of the record
 	// ended has the records that are known to have ended. It is needed if the store returns from an
 	// older snapshot, in which they have not ended yet.
-	ended map[string]ending
-	// seen has the times at which a record was found to have changed since the previous read.
-	seen periods
-	// isOverlapping is set whenever a time is added to "seen", and cleared by Lease.EndOverlap. It
-	// changes only under mu.
-	isOverlapping atomic.Bool
+	ended   map[string]ending
+	overlap overlap // changes together with the entries, when a read shows that a record was written
 }
 
 // ending describes a record that is known to have ended.
@@ -65,8 +60,7 @@ func (w *watchlist) update(records map[string]record, lastRead time.Time) (writt
 
 		// The first read does not show when a record was written.
 		if isNew && !isFirstRead {
-			w.seen.add(time.Now())
-			w.isOverlapping.Store(true)
+			w.overlap.noteWrite()
 			written = append(written, r)
 		}
 	}
@@ -81,14 +75,6 @@ func (w *watchlist) isNewLocked(id string, r record) bool {
 	}
 	known := w.entries[id]
 	return known == nil || known.Counter != r.Counter
-}
-
-// notePredecessor records that another process has been running up to now.
-func (w *watchlist) notePredecessor() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.seen = periods{{from: time.Time{}, to: time.Now()}} // Its start is unknown.
-	w.isOverlapping.Store(true)
 }
 
 // age adds d to the silence of all records, and returns those whose leases must have ended. It also
