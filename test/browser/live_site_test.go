@@ -75,8 +75,17 @@ func startLiveSite(t *testing.T, backend liveBackend) *liveSite {
 func startLiveSiteWith(t *testing.T, program string, backend liveBackend) *liveSite {
 	t.Helper()
 	needSDKProject(t)
-	s := &liveSite{t: t, backend: backend, mux: http.NewServeMux(), flags: sdkFlags(t, sdkSecret)}
-	s.node.Store(testkit.StartNodeWith(t, t.TempDir(), []string{program}, s.flags...))
+	flags := sdkFlags(t, sdkSecret)
+	s := startLiveSiteFor(t, testkit.StartNodeWith(t, t.TempDir(), []string{program}, flags...), backend)
+	s.flags = flags
+	return s
+}
+
+// startLiveSiteFor is like startLiveSite for a running node, which the site cannot restart.
+func startLiveSiteFor(t *testing.T, n *testkit.Node, backend liveBackend) *liveSite {
+	t.Helper()
+	s := &liveSite{t: t, backend: backend, mux: http.NewServeMux()}
+	s.node.Store(n)
 
 	for prefix, folder := range map[string]string{"/test/": "testdata/live", "/npm/": sdkProject + "/node_modules"} {
 		s.mux.Handle(prefix, http.StripPrefix(prefix, http.FileServer(http.Dir(folder))))
