@@ -127,9 +127,7 @@ func TestDataOfUsersIsRestoredFromABackupOfTheReleasedVersion(t *testing.T) {
 func TestEventsSurviveTheUpgrade(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
-	// The stored position of the webhook has fewer fields in 0.3.0.
-	t.Run("0.3.0", func(t *testing.T) { checkEventsSurvive(t, server.Release(t, "0.3.0")) })
-	t.Run("latest", func(t *testing.T) { checkEventsSurvive(t, server.Released(t)) })
+	server.ForEachRelease(t, "0.3.0", checkEventsSurvive)
 }
 
 func checkEventsSurvive(t *testing.T, released string) {
