@@ -100,6 +100,34 @@ func TestTokenInUseStaysValidAtOtherNodes(t *testing.T) {
 	wantCheck(t, b, "k", "a", nil)
 }
 
+// Other nodes see only the store, so a use must get there before the stored expiry.
+func TestFirstCheckRenewsATokenInUse(t *testing.T) {
+	t.Parallel()
+	tokens, _, c := newTokens(t)
+	register(t, tokens, "k", "a", time.Hour)
+	conn := connect(t, tokens, c, "a")
+
+	c.advance(30 * time.Minute)
+	if _, err := tokens.Extend(t.Context(), "k", conn.credential, time.Minute); err != nil {
+		t.Fatalf("Extend: %v", err)
+	}
+
+	c.advance(45 * time.Minute)
+	wantCheck(t, tokens, "k", "a", nil)
+}
+
+func TestRevocationDuringACheckEndsTheConnection(t *testing.T) {
+	t.Parallel()
+	tokens, s, c := newTokens(t)
+	register(t, tokens, "k", "a", time.Hour)
+	conn := connect(t, tokens, c, "a")
+
+	c.advance(30 * time.Minute)
+	s.afterRead = func() { revoke(t, tokens, "k", "a") }
+	_, err := tokens.Extend(t.Context(), "k", conn.credential, time.Minute)
+	wantError(t, "Extend", err, message.ErrToken)
+}
+
 func TestUsesAndRevocationsAtOtherNodesCount(t *testing.T) {
 	t.Parallel()
 	a, b, _, c := newTwoNodes(t)

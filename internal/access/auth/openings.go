@@ -84,9 +84,10 @@ func (a *Access) readabilityFor(q Query) readability {
 		return readable
 	}
 
-	// Any client can ask for the history. If subscribers get stored messages, it can also subscribe.
+	// Any other client can ask for the history, or subscribe and ask to resume. The second way also
+	// covers a history that is only for subscribers, because those who may read it may resume.
 	best := a.Decide(q.with(History))
-	if a.MayResume(q, requested, nil) || a.Decide(q.historyOfSubscriber()) == Allowed {
+	if a.MayResume(q, requested, nil) {
 		best = max(best, a.Decide(q.with(Subscribe)))
 	}
 
