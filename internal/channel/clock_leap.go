@@ -8,7 +8,41 @@ import (
 
 // A leap is a jump of the node's IDs. When a node starts or enters an epoch, it continues above all
 // IDs that may have been assigned before (idClock.lowerBound). That can be seconds ahead of its
-// clock, so the time in such an ID is later than the time of the push.
+// clock. Until the clock has caught up, new IDs creep forward in a short range above the bound:
+//
+//	───────┼────────────────────┼──────────┼═══════════════════┼───────> IDs
+//	      now               lowerBound   + 5 ms   new IDs   + 35 ms
+//
+// They creep, instead of following directly on each other, so that some IDs stay unused between two
+// messages. assignBelow needs those for an unstored message that must precede an earlier one.
+//
+// A subscriber without a position starts at such an ID, too. After an instance of a deploy has
+// started or returned, that ID can be about 15 seconds ahead of the IDs of another instance that it
+// has not noticed, whose new messages then look older than the subscription. That is the exception
+// in docs/reference/guarantees.md#an-instance-that-is-frozen-or-cut-off.
+const (
+	minLowerBoundOffset     = int64(5 * time.Millisecond / message.IDTick)
+	maxLowerBoundOffset     = int64(35 * time.Millisecond / message.IDTick)
+	lowerBoundOffsetDivisor = 64 // The IDs advance this many times slower than the clock.
+)
+
+// raiseLowerBound ensures that all IDs assigned from now on are above lowerBound.
+func (k *idClock) raiseLowerBound(lowerBound int64) {
+	k.clockIDAtRaise.Store(message.IDAt(k.now()))
+	k.lowerBound.Store(max(k.lowerBound.Load(), lowerBound))
+}
+
+// idAboveLowerBound returns how far the IDs have crept at the time "now", or 0 if there is no
+// bound.
+func (k *idClock) idAboveLowerBound(now time.Time) int64 {
+	lowerBound := k.lowerBound.Load()
+	if lowerBound == 0 {
+		return 0
+	}
+	elapsed := max(message.IDAt(now)-k.clockIDAtRaise.Load(), 0)
+	offset := minLowerBoundOffset + elapsed/lowerBoundOffsetDivisor
+	return lowerBound + min(offset, maxLowerBoundOffset)
+}
 
 // LastLeap returns the time of the latest leap, and the range of IDs that the node may have used
 // since then without waiting for its clock. A caller that derives the time of a push from an ID in

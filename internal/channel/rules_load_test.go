@@ -106,7 +106,7 @@ func TestAReadAfterAnAppendChecksForALoss(t *testing.T) {
 	step := try(func(r *rig) error { return r.h.loader.readMissed(r.ctx, r.h, r.at, r.c.lastStored, true) })
 	const page = "RangeDurable"
 	isLost := func(since, last int64) action {
-		return ask(func(r *rig) bool { return r.h.loader.isRecordLost(r.h, r.c, since, last) })
+		return ask(func(r *rig) bool { return r.h.loader.isRecordLost(r.h, r.c, keyRecord{last: last, since: since}) })
 	}
 	checkRules(t, []rule{
 		{"no loss", given(keyOwner, leading(), subscriber, unknownAppend(28), stores(20, 24)), step, then(posts(24), keepsSubscribers, calls(page, page, "Info"))},

@@ -69,29 +69,34 @@ func (h *Hub) RunSafetyNet(ctx context.Context, countNodes func() int) {
 	for sleep.For(ctx, sleep.Aligned(netInterval)) == nil {
 		n.repairOverdue(h)
 
-		nodes := countNodes()
-		hasOverflowed := n.unknown.hasOverflowed.Swap(false)
-		isStoreInOtherUse := nodes > 1 || h.clock.isOverlapping()
-		if isStoreInOtherUse || hasOverflowed {
-			scan.neededUntil = time.Now().Add(maxAppendDelay)
-		}
-
-		// The keys of CheckSoon need a check only if a message may enter the store unnoticed.
-		requested := n.takeRequested()
-		if !scan.isNeeded() {
-			requested = nil
-		}
-		// Keys with an unknown outcome get up to half of this node's share, and the scan gets the rest.
-		const minBudget = 2 // one key of each kind
-		budget := max(clusterChecks/nodes, minBudget)
-		unknown := n.unknown.next(h, budget/2)
-		keys := slices.Concat(requested, unknown, scan.next(h, budget-len(unknown)))
-
+		keys := n.dueKeys(h, &scan, countNodes())
 		// The store reports its own failures, and the next pass reads the failed keys again.
 		_ = h.readInfos(ctx, keys, func(key string, info store.Info) {
 			n.compare(h, key, info.Last, info.Since)
 		})
 	}
+}
+
+// dueKeys returns the keys that this step compares with the store. "nodes" is the number of
+// processes that use the store.
+func (n *safetyNet) dueKeys(h *Hub, scan *keyScan, nodes int) []string {
+	hasOverflowed := n.unknown.hasOverflowed.Swap(false)
+	isStoreInOtherUse := nodes > 1 || h.clock.isOverlapping()
+	if isStoreInOtherUse || hasOverflowed {
+		scan.neededUntil = time.Now().Add(maxAppendDelay)
+	}
+
+	// The keys of CheckSoon need a check only if a message may enter the store unnoticed.
+	requested := n.takeRequested()
+	if !scan.isNeeded() {
+		requested = nil
+	}
+
+	// Keys with an unknown outcome get up to half of this node's share, and the scan gets the rest.
+	const minBudget = 2 // one key of each kind
+	budget := max(clusterChecks/nodes, minBudget)
+	unknown := n.unknown.next(h, budget/2)
+	return slices.Concat(requested, unknown, scan.next(h, budget-len(unknown)))
 }
 
 // CheckSoon makes the safety net compare key with the store. Call it if a client waits for messages

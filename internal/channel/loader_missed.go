@@ -1,0 +1,72 @@
+package channel
+
+import "context"
+
+// readMissed is the lighter form of loader.sync that follows an append. It suits a channel that
+// knew the key's last stored ID before that append, and it does not merge a feed with what it
+// reads.
+
+// readMissed emits the key's stored messages above the ID "from". Either another node has appended
+// them, or this node did and got no confirmation. If some no longer exist, the subscribers are
+// disconnected. For isConclusive, see isReadConclusive.
+func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64, isConclusive bool) error {
+	// After an unknown outcome, the messages are taken to be this node's own.
+	at.bucket.mu.Lock()
+	isOwnAppend := at.channel.state.has(outcomeUnknown)
+	at.bucket.mu.Unlock()
+
+	readTo := from   // the ID of the last message that was read
+	reported := from // the last ID that the store reported in the previous round
+	for {
+		var err error
+		if readTo, err = l.emitPages(ctx, h, at, readTo, isOwnAppend); err != nil {
+			return err
+		}
+		info, err := h.reader.info(ctx, at.channel.key)
+		if err != nil {
+			return err
+		}
+
+		// A higher last ID may belong to a message that was stored just after the last page was
+		// read. If another round does not find that message either, it no longer exists.
+		if info.Last > max(readTo, reported) {
+			reported = info.Last
+			continue
+		}
+
+		record := h.reader.recordOf(ctx, info, nil, readTo > 0)
+		h.Flush(l.finishReadMissed(h, at, record, isConclusive))
+		return nil
+	}
+}
+
+// emitPages passes the stored messages above the ID "from" to emitter.emitMissed. It returns the ID
+// of the last one, or "from" if there is none.
+func (l *loader) emitPages(ctx context.Context, h *Hub, at location, from int64, isOwnAppend bool) (int64, error) {
+	for {
+		found, err := h.reader.readPage(ctx, at.channel.key, from)
+		if err != nil || len(found) == 0 {
+			return from, err
+		}
+		h.Flush(h.emitter.emitMissed(at, found, isOwnAppend))
+		from = found[len(found)-1].ID
+	}
+}
+
+// finishReadMissed makes record.last the channel's last stored ID. If the read was conclusive, it
+// has also settled any unknown outcome.
+func (l *loader) finishReadMissed(h *Hub, at location, record keyRecord, isConclusive bool) (touched SinkSet) {
+	at.bucket.mu.Lock()
+	defer at.bucket.mu.Unlock()
+
+	c := at.channel
+	if c.state.has(outcomeUnknown) && l.isRecordLost(h, c, record) {
+		touched = h.emitter.disconnectForGap(c)
+	}
+	touched |= h.emitter.skipTo(c, record.last)
+	c.lastStored = record.last // The store may have gone back.
+	if isConclusive {
+		c.resolveUnknown()
+	}
+	return touched
+}

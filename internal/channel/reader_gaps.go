@@ -1,0 +1,81 @@
+package channel
+
+import (
+	"context"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// A resuming client must learn of every missed message that no longer exists. Most gaps show in the
+// chain of Prev: the client has message 4, but the next message names 8 as its predecessor. The
+// gateway finds such gaps between the messages that it sends. This file finds those at both ends of
+// the backlog, and those for which the store has lost the chain itself.
+
+// findGaps returns p with Gap or LacksLast set if the oldest or the newest missed message no longer
+// exists. It examines only a client's first page.
+func (r *reader) findGaps(ctx context.Context, req resumeRequest, b readBounds, p Page) (Page, error) {
+	if !req.isFirst {
+		return p, nil
+	}
+
+	lacksOldest := len(p.Messages) > 0 && p.Messages[0].Prev > req.after
+	if lacksOldest || r.mayHaveLost(ctx, message.KeyBounds{Last: b.last, Since: b.since}, req.after, p.Messages) {
+		p.Gap = true
+		return p, nil
+	}
+	if p.Last {
+		return p, nil
+	}
+
+	// The newest missed message belongs to a later page, so look it up now.
+	newest, err := r.store.Range(ctx, req.key, req.after+1, p.UpTo, newestFirst, 1, unlimited)
+	if err != nil {
+		return p, err
+	}
+	p.LacksLast = len(newest) == 0 || newest[0].ID < b.last
+	return p, nil
+}
+
+// mayHaveLost reports whether the store may have lost messages above the ID "after", although no
+// Prev shows that. "found" has the first messages above that ID. b.Position is not used.
+func (r *reader) mayHaveLost(ctx context.Context, b message.KeyBounds, after int64, found []message.Message) bool {
+	// The ID 0 asks for whatever the store has.
+	if after <= 0 {
+		return false
+	}
+
+	// The store cannot vouch for the time before its record, unless the client has the last message.
+	if after < b.Since && after != b.Last {
+		return true
+	}
+
+	// b.Since is too low after a loss that this node has not noticed yet. Such a loss leaves a key
+	// without a record, or with a chain that begins anew.
+	hasNoRecord := b.Last == 0
+	if hasNoRecord || beginsAnewAfter(after, found) {
+		return after < r.lastLoss(ctx)
+	}
+	return false
+}
+
+// beginsAnewAfter reports whether the found messages begin a chain, and a lost message would fit
+// between the given ID and that beginning.
+func beginsAnewAfter(id int64, found []message.Message) bool {
+	return beginsChain(found) && id < found[0].ID-message.IDStep
+}
+
+// beginsChain reports whether the first of the messages has no predecessor.
+func beginsChain(messages []message.Message) bool { return len(messages) > 0 && messages[0].Prev == 0 }
+
+// lastLoss asks a store.LossChecker for the ID at which it has last lost its data, and returns 0 for
+// other stores. store.Info.Since can be lower, if the key was read or written before this node had
+// noticed the loss.
+func (r *reader) lastLoss(ctx context.Context) int64 {
+	s, ok := r.shared.(store.LossChecker)
+	if !ok {
+		return 0
+	}
+	_ = s.CheckForLoss(ctx) // In a Redis Cluster, one failed shard must not affect the others.
+	return r.shared.Created()
+}
