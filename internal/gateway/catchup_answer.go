@@ -41,30 +41,45 @@ type catchUpStart struct {
 	covered  int64 // see catchUp.covered; 0 without a gap
 }
 
-// chooseStart returns the start of the catch-up for j, whose subscription s is new.
+// chooseStart returns the start of the catch-up for j, whose subscription s is new. The first
+// matching row applies:
+//
+//	Situation                          | The catch-up begins    | The answer reports a gap
+//	the wanted position is a future ID | with the next push     | yes
+//	the first page has a gap           | at the wanted position | yes
+//	otherwise                          | at the wanted position | no
 func chooseStart(l *loop, s *subscription, j *Join) catchUpStart {
-	// The catch-up must not report the messages before the page as a gap if the answer does so, or if
-	// the client has only asked for whatever the store has (the ID 0).
-	wanted := j.After
-	if j.HasGap || j.After == 0 {
-		wanted = max(j.After, j.first.start)
-	}
+	wanted := wantedPosition(j)
+
+	// A store that has lost data gives each key an imaginary last message, whose ID is Page.Since. A
+	// client may resume from that ID, even if it is ahead of the clock.
+	isFuture := wanted != j.first.since && isFutureID(l, s, wanted)
 
 	// After an answer that reports a gap, the client application reloads its state. So it needs no
-	// further notice for the messages that were pushed before the answer.
+	// further notice for the messages that were pushed before it subscribed or the page was read.
 	lastPushed := max(s.seen, j.first.upto)
 
-	// After a loss, the store reports Page.Since as the key's last ID. That ID is valid, even if it is
-	// ahead of the clock.
-	isFromStore := wanted == j.first.since
-
 	switch {
-	case !isFromStore && isFutureID(l, s, wanted):
+	case isFuture:
 		return catchUpStart{position: s.seen, hasGap: true, covered: lastPushed}
 	case j.HasGap:
 		return catchUpStart{position: wanted, hasGap: true, covered: lastPushed}
 	}
 	return catchUpStart{position: wanted}
+}
+
+// wantedPosition returns the ID after which the client of j wants messages. That is usually j.After,
+// which the client has sent.
+//
+// In two cases, the position moves past the messages that no longer exist, so that the catch-up does
+// not report them as a gap. For example, it moves from 2 to just before 7 if the page begins with 7.
+func wantedPosition(j *Join) int64 {
+	answerReportsThem := j.HasGap
+	wantsWhateverIsStored := j.After == 0
+	if answerReportsThem || wantsWhateverIsStored {
+		return max(j.After, j.first.start)
+	}
+	return j.After
 }
 
 // maxUnsentReplies is the amount of queued output above which an answer gets no missed messages. It
@@ -79,7 +94,7 @@ func (cu *catchUps) fitIntoAnswer(l *loop, c *conn, page *firstPage) (missed []m
 	l.sender.FlushConn(l, c)
 
 	missed = page.messages[:cu.numSendable(l, c, page.messages)]
-	if len(missed) == 0 {
+	if len(page.messages) == 0 {
 		return missed, page.hasMore
 	}
 
@@ -90,11 +105,14 @@ func (cu *catchUps) fitIntoAnswer(l *loop, c *conn, page *firstPage) (missed []m
 	return missed, page.hasMore || len(missed) < len(page.messages)
 }
 
-// noteAnswer records what is left for r to read after an answer with the given number of messages.
+// noteAnswer records how r reads its next page after an answer with the given number of messages.
 func (r *catchUp) noteAnswer(page *firstPage, messages int, hasMore bool) {
+	// If the answer has the whole backlog, r may need no read at all (findEnd).
 	r.isAnswered = !hasMore
-	// Once the answer has the whole backlog, a short read is worth trying again.
+
+	// If the backlog was too long for a short read, r tries none while a part of that backlog is left.
 	r.isLong = hasMore && page.isLong
+
 	// If the key is a cache, a resuming client gets only the newest missed message, and from then on
 	// every message. The catch-up must skip to the newest one only if the answer had no room for it.
 	lacksNewest := hasMore && messages == 0

@@ -9,65 +9,99 @@ import (
 // A pageMerger encodes one page of a catch-up, merged by ID with the buffered messages. A message
 // that is in both is sent once.
 //
-// It also places the gap notices. Each message names the previous stored message in Prev, so a
-// notice belongs before each message whose predecessor the client lacks. A message that has left the
-// store is not missing if it is still buffered. For example, with the IDs 1 to 6:
+// It also places the gap notices, by one rule: each message names the previous stored message in
+// Prev, and a notice belongs before a message whose predecessor the client lacks. A message that has
+// left the store is not missing if it is still buffered. For example, with the IDs 1 to 6:
 //
-//	the client has   1
-//	the buffer has             3  4
-//	the page has                         6
-//	the output is        gap   3  4  gap 6
+//	                 usually        if 2 to 5 have left the store
+//	the client has   1              1
+//	the buffer has         4 5 6          3 4
+//	the page has       2 3 4 5                    6
+//	the output is      2 3 4 5 6      gap 3 4 gap 6
+//
+// Prev cannot reveal every gap, so appendPage has two more cases. Each notice contains an ID,
+// Gap.First: that of the next message in the store or, if there is none, the key's last stored ID.
 type pageMerger struct {
 	l *loop
 	c *conn
 	s *subscription
 	r *catchUp
 
-	reached   int64 // the client has the stored messages up to this ID, or a notice for them
-	hasNotice bool  // the client has got a notice, and no stored message since
+	seenBefore int64 // s.seen before this page
+	reached    int64 // the client has the stored messages up to this ID, or a notice for them
+	hasNotice  bool  // the client has got a notice, and no stored message since
 
 	out       []byte
 	mustClose bool // there is a gap, and the protocol wants c closed for it
+}
+
+func newPageMerger(l *loop, c *conn, r *catchUp) pageMerger {
+	s := l.subs.BySet(c, r.ref)
+	return pageMerger{l: l, c: c, s: s, r: r, seenBefore: s.seen, reached: max(r.position, r.covered)}
 }
 
 // appendPage appends the messages of page and the buffered messages before them, and moves the
 // catch-up past the page.
 func (pm *pageMerger) appendPage(page *channel.Page) {
 	r := pm.r
-	pm.reached = max(r.position, r.covered)
-
 	hasGap := r.startsWithGap(page)
+
+	// If Prev will not show where the gap lies, the notice comes before everything else. With a gap,
+	// page.From is the value for Gap.First.
 	if hasGap && !pm.canBufferLocateGap(page) {
 		pm.appendNotice(page.From)
 	}
+
+	// If all missed messages have left the store, none is there to name the last of them in Prev.
 	if hasGap && len(page.Messages) == 0 {
-		// The store has none of the missed messages, and page.From is the ID of the last one.
-		pm.appendBufferedBelow(page.From+1, page.From)
-		if pm.needsNoticeFor(page.From) {
-			pm.appendNotice(page.From)
-		}
+		pm.appendVanished(page.From)
 	}
 
 	for i := range page.Messages {
-		m := &page.Messages[i]
-		r.skipReplaced(m)
-		pm.appendBufferedBelow(m.ID, m.ID)
-		pm.appendWithNotice(m, m.ID)
-		r.position = m.ID
+		pm.appendFromStore(&page.Messages[i])
 	}
 	r.finishPage(page)
 }
 
+// appendFromStore appends m, a message of the page, after the buffered messages that precede it.
+func (pm *pageMerger) appendFromStore(m *message.Message) {
+	pm.r.skipReplaced(m)
+	for pm.r.buffer.hasBelow(m.ID) {
+		pm.appendWithNotice(pm.r.buffer.takeOldest(), m.ID)
+	}
+	pm.appendWithNotice(m, m.ID)
+	pm.r.position = m.ID
+}
+
+// appendVanished deals with the missed messages up to the ID "last", none of which is in the store.
+// It appends those that are still buffered, and notices for the others.
+func (pm *pageMerger) appendVanished(last int64) {
+	for pm.r.buffer.hasBelow(last + 1) {
+		pm.appendWithNotice(pm.r.buffer.takeOldest(), last)
+	}
+	if pm.needsNoticeFor(last) {
+		pm.appendNotice(last)
+	}
+}
+
 // startsWithGap reports whether the store may lack messages that precede those of page.
 func (r *catchUp) startsWithGap(page *channel.Page) bool {
-	// The store knows a key's messages only after Page.Since. If that ID has passed the client's
-	// position between two pages, messages may have vanished without a trace.
-	hasSincePassed := r.since <= r.position && r.position < page.Since
-	hasExpired := r.started && !r.newestOnly && hasSincePassed
+	// The client has resumed from an ID that was never assigned, so nobody knows what it has missed.
+	if r.isFutureID {
+		return true
+	}
 
+	// The read has found a gap, and the answer to the subscribe request has not reported it.
 	isGapReported := r.covered != 0 && page.From <= r.covered
-	hasNewGap := page.Gap && !isGapReported
-	return r.isFutureID || hasExpired || hasNewGap
+	if page.Gap && !isGapReported {
+		return true
+	}
+
+	// The store knows a key's messages only after Page.Since. If that ID has passed the client's
+	// position between two pages, messages may have vanished without a trace. That does not matter to
+	// a client that skips to the newest message anyway.
+	hasSincePassed := r.started && r.since <= r.position && r.position < page.Since
+	return hasSincePassed && !r.newestOnly
 }
 
 // canBufferLocateGap reports whether the buffered messages can show where the gap before page lies,
@@ -120,14 +154,6 @@ func (r *catchUp) finishPage(page *channel.Page) {
 	r.since = page.Since
 	if page.Last {
 		r.position = max(r.position, page.UpTo)
-	}
-}
-
-// appendBufferedBelow moves the buffered messages with IDs below the given one to the output. The
-// argument "first" is Gap.First for the notices among them.
-func (pm *pageMerger) appendBufferedBelow(id, first int64) {
-	for pm.r.buffer.hasBelow(id) {
-		pm.appendWithNotice(pm.r.buffer.takeOldest(), first)
 	}
 }
 
@@ -190,4 +216,21 @@ func (pm *pageMerger) appendMessage(m *message.Message) {
 		c.reportFlags |= gotMessages
 		pm.out = l.encoder.AppendFor(l, pm.out, c, s, m)
 	}
+}
+
+// send sends the output to c.
+func (pm *pageMerger) send() {
+	l, c, s := pm.l, pm.c, pm.s
+	// A subscription with deltas keeps its last message, which would keep the whole page in memory.
+	l.views.ShareBase(l, c, s)
+	if len(pm.out) == 0 {
+		return
+	}
+
+	// The page size and the limits on buffered messages already bound this output, so it is exempt from
+	// the limits on pending output.
+	const countedMessages = 0
+	l.sender.SetPosition(c, s, pm.seenBefore) // Operators see which message a slow client got last.
+	l.sender.Send(l, c, pm.out, countedMessages)
+	l.sender.ClearPosition()
 }

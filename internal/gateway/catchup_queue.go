@@ -72,9 +72,15 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 	return more
 }
 
-// continueNext continues the next queued catch-up if there is memory for it. It reports whether the
-// caller may go on with another one.
-func (cu *catchUps) continueNext(l *loop) bool {
+// continueNext takes one entry from the queue if it can, and reports whether it is done with that
+// entry. The first matching row applies:
+//
+//	Situation                                  | Action             | Result
+//	the queue is empty                         | none               | false
+//	the first entry is outdated, or has memory | continueOne        | true
+//	there is a top address, and another waits  | overtakeTopAddress | usually false
+//	otherwise                                  | none               | false
+func (cu *catchUps) continueNext(l *loop) (isDone bool) {
 	first, ok := cu.waiting.First()
 	if !ok {
 		return false
@@ -88,10 +94,11 @@ func (cu *catchUps) continueNext(l *loop) bool {
 	return true
 }
 
-// overtakeTopAddress is like continueNext for a node that lacks memory. If there is a top address, a
-// catch-up of another address gets its memory from the connections of the top address.
-func (cu *catchUps) overtakeTopAddress(l *loop) bool {
-	top := l.g.memory.FindTopAddress()
+// overtakeTopAddress takes the first entry that is not of the top address, and closes connections of
+// the top address to get memory for it. That happens later, so it is done with the entry at once only
+// if the entry is outdated.
+func (cu *catchUps) overtakeTopAddress(l *loop) (isDone bool) {
+	top := l.g.memory.FindTopAddress() // nil also while the search for it is in progress
 	if top == nil {
 		return false
 	}
@@ -112,7 +119,8 @@ func (cu *catchUps) overtakeTopAddress(l *loop) bool {
 	return false
 }
 
-// continueOne handles an entry that has been taken from the queue.
+// continueOne reads the next page for an entry that has been taken from the queue, unless the entry is
+// outdated. The caller has found or freed the memory for that page.
 func (cu *catchUps) continueOne(l *loop, id id) {
 	l.g.Stats.WaitingForMemory.Add(-1)
 	c := cu.findWaiting(l, id)
@@ -147,7 +155,7 @@ func (cu *catchUps) isStalled(l *loop) bool {
 // freeMemory closes connections so that the first queued catch-up can read its page. It reports
 // whether there is more to do in the next turn.
 func (cu *catchUps) freeMemory(l *loop, budget int) (more bool) {
-	// If there is a top address, the other clients are not at fault.
+	// If the last search has found a top address, the other clients are not at fault.
 	if top := l.g.memory.TopAddress.Load(); top.exists() {
 		top.free(pageReserve, func() {})
 		return false

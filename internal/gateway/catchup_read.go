@@ -11,25 +11,27 @@ import (
 // skipRead gives it an empty last page. Otherwise readPage asks the store. Both lead to sendPage.
 
 // findEnd reports whether the node knows, without a read, that r has no stored message left to get.
-// If so, it also returns Page.Since for the empty last page.
-func (r *catchUp) findEnd(l *loop) (since int64, isAtEnd bool) {
+// If so, it also returns the empty last page.
+func (r *catchUp) findEnd(l *loop) (emptyPage channel.Page, isAtEnd bool) {
 	// The answer to the subscription had all missed messages, and nothing was stored between reading
 	// them and subscribing.
 	if r.isAnswered && l.g.cfg.Keys.IsCurrent(r.key(l), r.position) {
-		return r.since, true
+		return channel.Page{Last: true, Since: r.since}, true
 	}
 
-	// Before an ordinary first page, the key's channel may show that the client has missed nothing.
-	if r.started || r.isFutureID || r.newestOnly {
-		return 0, false
+	// The key's channel may show that the client has missed nothing. But it can only stand in for a
+	// first page that needs no notice for a future ID, and no search for the newest message.
+	isPlainFirstPage := !r.started && !r.isFutureID && !r.newestOnly
+	if !isPlainFirstPage {
+		return channel.Page{}, false
 	}
 	page, isAtEnd := l.g.cfg.Keys.ResumeAtEnd(r.key(l), r.position)
-	return page.Since, isAtEnd
+	return channel.Page{Last: true, Since: page.Since}, isAtEnd
 }
 
-// skipRead gives r an empty last page. That step is queued, because the answer to the subscription
+// skipRead gives r its empty last page. That step is queued, because the answer to the subscription
 // may not have been sent yet.
-func (cu *catchUps) skipRead(l *loop, c *conn, r *catchUp, since int64) {
+func (cu *catchUps) skipRead(l *loop, c *conn, r *catchUp, emptyPage channel.Page) {
 	r.waitsFor = forEmptyPage
 	r.isAnswered = false
 
@@ -37,7 +39,7 @@ func (cu *catchUps) skipRead(l *loop, c *conn, r *catchUp, since int64) {
 	var noAddress fair.Address // The step is so short that it needs no fair queuing.
 	l.jobs.QueueResult(noAddress, jobResult{effort: 1, apply: func(l *loop) {
 		if c := l.find(id); c != nil && c.firstCatchUp() == r {
-			l.catchUp.sendPage(l, c, r, channel.Page{Last: true, Since: since}, nil)
+			l.catchUp.sendPage(l, c, r, emptyPage, nil)
 		}
 	}})
 }
@@ -92,31 +94,46 @@ func (cu *catchUps) readPage(l *loop, c *conn, r *catchUp) {
 //   - The loop calls the function "then", unless c has been closed. The argument "wasRead" of that
 //     function is false if the pool was too busy to run "read".
 func (cu *catchUps) readInPool(l *loop, c *conn, reserved int64, read func() (size int), then func(c *conn, wasRead bool)) {
-	g, id, from := l.g, c.id, l.peers.Address(l, c)
-	finish := func(size int, wasRead bool) {
-		g.admission.End(from)
-
-		// The messages keep their part of the reservation until the loop has taken them. The rest is
-		// released at once. The first argument of Release is the number of reads that have ended.
-		kept := min(int64(size), reserved)
-		g.replies.Release(1, reserved-kept)
-		take := func(l *loop) {
-			if kept > 0 {
-				g.replies.Release(0, kept)
-			}
-			if c := l.find(id); c != nil {
-				then(c, wasRead)
-			}
-		}
-
-		result := jobResult{apply: take, effort: effortPerResult + size/resultBytesPerEffort}
-		l.do(func(l *loop) { l.jobs.QueueResult(from, result) })
-	}
+	g, from := l.g, l.peers.Address(l, c)
+	pr := &pooledRead{l: l, conn: c.id, from: from, reserved: reserved, then: then}
 
 	g.admission.Begin(from)
 	g.replies.Reserve(from, reserved, func() {
-		if !g.pool.RunFor(from, func() { finish(read(), true) }) {
-			finish(0, false)
+		if !g.pool.RunFor(from, func() { pr.finish(read(), true) }) {
+			pr.finish(0, false)
 		}
 	})
+}
+
+// A pooledRead is a call of readInPool that is in progress.
+type pooledRead struct {
+	l        *loop
+	conn     id
+	from     fair.Address
+	reserved int64
+	then     func(c *conn, wasRead bool)
+}
+
+// finish passes the result, whose messages have the given size, to the loop. It may run on any
+// goroutine.
+func (pr *pooledRead) finish(size int, wasRead bool) {
+	const thisRead, noRead = 1, 0 // how many reads end with a call of Release
+	g := pr.l.g
+	g.admission.End(pr.from)
+
+	// The messages keep their part of the reservation until the loop has taken them. The rest is
+	// released at once.
+	kept := min(int64(size), pr.reserved)
+	g.replies.Release(thisRead, pr.reserved-kept)
+
+	take := func(l *loop) {
+		if kept > 0 {
+			g.replies.Release(noRead, kept)
+		}
+		if c := l.find(pr.conn); c != nil {
+			pr.then(c, wasRead)
+		}
+	}
+	result := jobResult{apply: take, effort: effortPerResult + size/resultBytesPerEffort}
+	pr.l.do(func(l *loop) { l.jobs.QueueResult(pr.from, result) })
 }
