@@ -63,22 +63,26 @@ func (sm *socketMeter) Wait(c *conn) {
 // continueWaiting tells the engine to write those waiting queues that the budget now allows, and
 // then signals done. The other queues keep their places.
 func (sm *socketMeter) continueWaiting(l *loop, done chan<- struct{}) {
-	// This task can take several turns. Meanwhile, sm.waiting collects the queues that begin to wait.
+	// This task can take several turns. It filters the list in place, while a new sm.waiting collects the
+	// queues that begin to wait meanwhile. At the end, these go behind the kept ones:
+	//
+	//	[ kept | free | unvisited ]   [ sm.waiting ]
 	unvisited := sm.waiting
-	kept := sm.waiting[:0] // reuses the visited part of the array
+	kept := sm.waiting[:0]
 	sm.waiting = nil
 
 	l.startTask(func(budget int) (more bool) {
 		for len(unvisited) > 0 && budget > 0 {
 			c := l.find(unvisited[0])
 			unvisited = unvisited[1:]
-			if c == nil || c.out == nil || !c.out.isWaiting {
-				continue // The engine may have asked again, and written the whole queue.
+			stillWaits := c != nil && c.out != nil && c.out.isWaiting
+			if !stillWaits {
+				continue // c has been closed, or the engine has written its whole queue meanwhile.
 			}
 
-			ready := l.sender.Prepare(l, c)
-			budget -= 1 + ready/bytesPerWrite
-			if ready == 0 {
+			allowedBytes := l.sender.Prepare(l, c) // This calls Allow and Count.
+			budget -= 1 + allowedBytes/bytesPerWrite
+			if allowedBytes == 0 {
 				kept = append(kept, c.id)
 				continue
 			}

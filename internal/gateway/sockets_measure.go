@@ -49,11 +49,17 @@ func (sb *socketBudget) check(ctx context.Context) int64 {
 	sb.closeStalled(ctx)
 	sb.loops.RunOnAll(ctx, func(l *loop, done chan<- struct{}) { l.sockets.continueWaiting(l, done) })
 
-	// The shortage ends, unless more output has had to wait during this check.
-	if time.Since(time.Unix(0, shortAt)).Abs() > shortagePeriod {
-		sb.shortAt.CompareAndSwap(shortAt, 0)
-	}
+	sb.endShortage(shortAt)
 	return sockets
+}
+
+// endShortage ends the shortage, if there is one, once no output has had to wait for shortagePeriod.
+// The argument is the value that sb.shortAt had before the check.
+func (sb *socketBudget) endShortage(shortAt int64) {
+	age := time.Since(time.Unix(0, shortAt)).Abs() // The clock may have been set back.
+	if age > shortagePeriod {
+		sb.shortAt.CompareAndSwap(shortAt, 0) // This fails if output has had to wait during the check.
+	}
 }
 
 // correctEstimate measures the sockets, and returns the number of those that have output.
@@ -72,7 +78,8 @@ func (sb *socketBudget) correctEstimate(ctx context.Context) int64 {
 	return sockets.Load()
 }
 
-// busySocket is a socket that has output. It belongs either to a loop or to net/http.
+// busySocket is a socket that has output, in the kernel or in its connection's queue. It belongs
+// either to a loop or to net/http.
 type busySocket struct {
 	loop *loop
 	conn id
@@ -134,16 +141,21 @@ func (sm *socketMeter) measureConn(l *loop, c *conn, visit func(busySocket, int3
 // An HTTP/2 stream has no socket of its own, so its result is 0.
 func (sm *socketMeter) measureSocket(l *loop, c *conn, visit func(busySocket, int32)) (bytes int64) {
 	l.sender.FlushConn(l, c)
-	sm.mayHold[c.index] = false
+
+	hasOutput := false
 	c.withDescriptor(func(fd int32) {
 		bytes = l.g.sockets.memoryOf(fd)
 		if c.out != nil {
-			bytes = max(bytes, int64(c.out.ready)) // The engine writes these without asking.
+			// The budget has already allowed this part of the queue, so it can reach the kernel at any time.
+			bytes = max(bytes, int64(c.out.ready))
 		}
-		if bytes > 0 || c.out != nil {
-			sm.mayHold[c.index] = true
+
+		hasOutput = bytes > 0 || c.out != nil
+		if hasOutput {
 			visit(busySocket{loop: l, conn: c.id, bytes: bytes}, fd)
 		}
 	})
+
+	sm.mayHold[c.index] = hasOutput // Measurements skip an empty socket until its next write.
 	return bytes
 }
