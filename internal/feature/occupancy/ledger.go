@@ -13,13 +13,18 @@ import (
 	"gopush/internal/store"
 )
 
-// A ledger keeps the records in the store, and appends their events. Only one goroutine may use it
-// at a time.
+// A ledger keeps the record of each name in the store, and appends the events. A record describes the
+// name's last event. It is stored twice, so that the next leader can finish the work after a crash:
+//
+//  1. The method save stores the record as pending.
+//  2. The method complete appends its event, and then stores the record as appended.
+//
+// Only one goroutine may use a ledger at a time.
 type ledger struct {
 	cfg        *Config
 	needsSweep *atomic.Bool // set when an event may be missing
-	// origin is the time at which the set of the records was created, as the Version of the item
-	// originName, or 0 before the first load.
+	// origin tells when the set of the records was created, so it changes if the store loses them. It
+	// is kept in that set, as the Version of the item originName. It is 0 before the first load.
 	origin int64
 }
 
@@ -85,6 +90,8 @@ func (lg *ledger) complete(ctx context.Context, pending []record) error {
 	if len(pending) == 0 {
 		return nil
 	}
+
+	// Append the events in the order in which they have happened.
 	slices.SortStableFunc(pending, func(a, b record) int { return cmp.Compare(a.time, b.time) })
 	all := make([]events.Event, len(pending))
 	for i := range pending {
