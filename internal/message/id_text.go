@@ -41,12 +41,12 @@ func ParseID(s string) (int64, error) {
 		return 0, fmt.Errorf("%d looks like a Unix time in %s; give the time in milliseconds, or an ID such as 1797964219429-7236", n, unit)
 	}
 	if len(s) <= maxMilliDigits {
-		return parseParts(s, "0", s)
+		return parseParts(s, "0", s) // The number counts milliseconds, and stands for "MS-0".
 	}
 	return nearestDouble(n), nil
 }
 
-// ParseWholeID parses an ID from a subscriber. Unlike ParseID, it takes no number for a time.
+// ParseWholeID parses an ID from a subscriber. Unlike ParseID, it never reads a number as a time.
 func ParseWholeID(s string) (int64, error) {
 	if ms, seq, found := strings.Cut(s, "-"); found {
 		return parseParts(ms, seq, s)
@@ -87,9 +87,12 @@ func parseParts(msText, seqText, input string) (int64, error) {
 // pads with a zero: 18014398509481992 becomes 18014398509481990. A client that resumed from that
 // number would get its last message again.
 func nearestDouble(n int64) int64 {
-	// Up to 2^55, every multiple of IDStep is a double, so the conversion changes no valid ID.
-	mayBePadded := n < 1<<55 && n%10 == 0
-	if mayBePadded {
+	// A number with another last digit was not padded. It must stay exact, because a client may ask for
+	// the messages after x-1 in order to get x.
+	mayBePadded := n%10 == 0
+	// From 2^55 on, which is the year 2084, not every ID is a double, so rounding could change one.
+	isSafeToRound := n < 1<<55
+	if mayBePadded && isSafeToRound {
 		return int64(float64(n))
 	}
 	return n

@@ -25,23 +25,21 @@ const (
 // therefore below all limits of Redis. In any other case n is 0. It must stay small enough for the
 // compiler to inline it.
 func parseShortHeader(buf []byte) (value, n int) {
-	// The loop must also reach the CR, so it accepts one digit less than maxDigits.
-	for at := 1; at < len(buf) && at <= maxDigits; at++ {
-		c := buf[at]
-		if '0' <= c && c <= '9' {
+	const maxShortDigits = 8
+	for digits, c := range buf[len("*"):] { // The index is the number of digits before c.
+		if '0' <= c && c <= '9' && digits < maxShortDigits {
 			value = value*10 + int(c-'0')
 			continue
 		}
 
-		// The line must end here, and both bytes of its end must have arrived. It needs a digit.
-		if c != '\r' || at+1 == len(buf) || at == 1 {
+		n = len("*") + digits + len(crlf)
+		if c != '\r' || n > len(buf) { // The line does not end here, or its end is incomplete.
 			break
 		}
-		// A number may begin with a zero only if it is "0".
-		if buf[1] == '0' && at > 2 {
+		if digits == 0 || (digits > 1 && buf[1] == '0') { // The number is missing, or has a leading zero.
 			break
 		}
-		return value, at + len(crlf)
+		return value, n
 	}
 	return 0, 0
 }
