@@ -12,6 +12,9 @@ import (
 
 // A miss is a token that no known public key has signed. The provider may have a new key, so a miss
 // causes a fetch. But anybody can send such tokens, so these fetches are limited.
+//
+// While the limit forbids a fetch, a new miss may still be valid, and its client is told to try
+// again. A repeated miss can be refused for good if a later fetch has not brought its key.
 
 var errRateLimited = errors.New("no known key has signed the token, and the keys were fetched just now: try again in some seconds")
 
@@ -23,10 +26,13 @@ func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 	hash := sha256.Sum256(append([]byte(t.signed), t.signature...))
 
 	s.mu.Lock()
-	nextFetch := s.fetchesStarted + 1
-	isFetchedSinceMiss := s.fetchesEnded >= s.misses.note(hash, nextFetch)
+	firstFetchAfterMiss := s.misses.note(hash, s.fetchesStarted+1)
+	isFetchedSinceMiss := s.fetchesEnded >= firstFetchAfterMiss
 	inProgress := s.fetching
-	startsFetch := inProgress == nil && s.limit.take(s.now())
+	startsFetch := false
+	if inProgress == nil {
+		startsFetch = s.limit.take(s.now())
+	}
 	if startsFetch {
 		s.markFetchStarted()
 	}
@@ -61,7 +67,8 @@ type misses map[[sha256.Size]byte]uint64
 // maxMisses is the number of misses at which the map is emptied.
 const maxMisses = 4096
 
-// note returns the number of the first fetch after a miss. For a new miss, that is nextFetch.
+// note records a miss, and returns the number of the first fetch after it. For a new miss, that is
+// nextFetch.
 func (m *misses) note(hash [sha256.Size]byte, nextFetch uint64) uint64 {
 	if fetch, isKnown := (*m)[hash]; isKnown {
 		return fetch

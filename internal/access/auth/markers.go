@@ -27,11 +27,8 @@ const (
 // markerFor returns what the key of q means for its client, in a namespace with
 // namespace.MarkersDefault. The permission is the result of Access.permissionFor.
 func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespace.Permission) marker {
-	// If namespaces have a separator, the lookup of a policy skips a leading "$". So "$inbox:a#7" has
-	// the policy of "inbox:", but is still reserved for clients with a token. Only such a key can
-	// lack the prefix of its own policy, which is how the next line recognizes it.
-	isMarkedPersonalKey := policy.IsPersonal && !strings.HasPrefix(q.Key, policy.PersonalFrom.Prefix)
-	if isMarkedPersonalKey && !a.IgnoreMarkers {
+	// The marker "$" reserves even a personal key for clients with a token.
+	if isPersonalKeyAfterDollar(q.Key, policy) && !a.IgnoreMarkers {
 		return excluded
 	}
 
@@ -47,34 +44,49 @@ func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespa
 		return unmarked
 	}
 
-	// A prefix that begins with "$" is meant for the marked keys, so its permission holds for them.
-	if strings.HasPrefix(q.Key, privateMarker) && !strings.HasPrefix(permission.Prefix, privateMarker) {
+	// A permission of the prefix "$news" is meant for "$news1", but one of the prefix "" is not.
+	isMeantForPrivateKeys := strings.HasPrefix(permission.Prefix, privateMarker)
+	if strings.HasPrefix(q.Key, privateMarker) && !isMeantForPrivateKeys {
 		return excluded
 	}
 	return usersMarkerOf(q.Key, q.User)
 }
 
-// markersApply reports whether the markers in the key of q restrict the given class, which is the
-// one that may perform the action of q.
+// isPersonalKeyAfterDollar reports whether key is "$" and then a key of a personal namespace, such
+// as "$inbox:a#7". If namespaces have a separator, that key gets the policy of "inbox:". No other
+// key lacks the prefix of its own policy.
+func isPersonalKeyAfterDollar(key string, policy *namespace.Policy) bool {
+	return policy.IsPersonal && !strings.HasPrefix(key, policy.PersonalFrom.Prefix)
+}
+
+// markersApply reports whether "$" and "#" reserve the key of q, or are ordinary characters. The
+// class is the one that may perform the action of q.
 func (a *Access) markersApply(q Query, policy *namespace.Policy, class namespace.Class) bool {
 	if a.IgnoreMarkers {
 		return false
 	}
 
-	// Markers restrict every class, except for the defaults for reading.
+	// With subscribe = "users", for example, "room#17" is only for the user 17.
 	isConfigured := configuredPermission(policy, q.Action, q.WithRules).Class != namespace.Unset
 	if isConfigured || q.Action == Publish {
 		return true
 	}
 
-	// Of those defaults, they restrict only Everybody, and only for a client that can have a user.
-	return class == namespace.Everybody && a.HasUsers && a.expectsIdentity(q)
+	// The client wants to read, and the class is the node's default. Any default but Everybody
+	// already restricts the key.
+	if class != namespace.Everybody {
+		return false
+	}
+
+	// The node has auth = none. "room#17" stays open to a client that is not expected to have a user,
+	// because even the user 17 could otherwise not read it.
+	return a.HasUsers && a.expectsIdentity(q)
 }
 
 // expectsIdentity reports whether the client of q is expected to identify itself, even for a key
 // that everybody may read.
 func (a *Access) expectsIdentity(q Query) bool {
-	// Such a client identifies itself when it connects.
+	// A Centrifuge client, for example, identifies itself when it connects.
 	if q.WithRules {
 		return true
 	}

@@ -14,15 +14,15 @@ type sampleReader struct {
 	key         sampleKey // the key that the client wants to read
 }
 
-// sampleKey is the form of a made-up key. The examples are for the prefix "chat", and N stands for
-// sampleName.
+// sampleKey is the form of a made-up key. The examples are for the prefix "chat" and the separator
+// of namespaces ":". N stands for sampleName.
 type sampleKey uint8
 
 const (
-	plainKey            sampleKey = iota // chatN
-	keyOfOwner                           // chatN#owner
-	privateKey                           // $chatN
-	unknownNamespaceKey                  // chatN: if the separator of namespaces was ":"
+	plainKey            sampleKey = iota // "chatN"
+	keyOfOwner                           // "chatN#owner"
+	privateKey                           // "$chatN"
+	unknownNamespaceKey                  // "chatN:", a key in the namespace "chatN"
 )
 
 // sampleReaders lists the widest groups first. It is never changed.

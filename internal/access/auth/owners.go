@@ -17,8 +17,9 @@ import (
 //	an undeclared category beside declared ones     inbox:orders#ada
 //	a key to which only one user may subscribe      orders:#ada, with subscribe = users
 //
-// A category is one of several inboxes of a user, such as "inbox:likes#ada". A namespace with the
-// prefix "inbox:likes#" declares that category, and so makes its keys personal.
+// An inbox is a key in a namespace with the setting inbox. A category is one of several inboxes of
+// a user, such as "inbox:likes#ada". A namespace with the prefix "inbox:likes#" declares that
+// category, and so makes its keys personal.
 //
 // OwnerOf does not block, and allocates only for the user of an app.
 func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
@@ -51,16 +52,16 @@ func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
 	return "", false
 }
 
-// IsUndeclaredCategory reports whether key is an inbox that names one user, but is not a personal
-// key, because it has neither the setting personal nor a namespace that ends in "#". It is false if
-// a is nil, and does not allocate.
+// IsUndeclaredCategory reports whether key is an inbox that looks personal, but is not. For example,
+// "inbox:orders#ada" names one user, but is personal only with the setting personal or with a
+// namespace "inbox:orders#". It is false if a is nil, and does not allocate.
 func (a *Access) IsUndeclaredCategory(key string) bool {
-	at := strings.LastIndexByte(key, usersMarker)
-	namesOneUser := at >= 0 && !strings.Contains(key[at:], ",")
-	if a == nil || !namesOneUser {
+	if a == nil {
 		return false
 	}
-	return a.IsSharedInbox(key) && a.hasUsersMarker(key)
+	at := strings.LastIndexByte(key, usersMarker)
+	namesOneUser := at >= 0 && !strings.Contains(key[at:], ",")
+	return namesOneUser && a.IsSharedInbox(key) && a.hasUsersMarker(key)
 }
 
 // isBesideCategories reports whether the namespace of key is the parent of a personal prefix. For

@@ -15,6 +15,9 @@ const sampleSuffix = sampleName + "#user"
 
 // OwnershipRules returns a text that changes whenever a change of settings may change the results
 // of OwnerOf. It ignores the keys of apps, and is empty if no other key can have an owner.
+//
+// Nobody parses the text. The index of each user's keys compares its hash, and scans the store again
+// if that has changed.
 func (a *Access) OwnershipRules() string {
 	var rules strings.Builder
 	if a.PersonalPrefix != "" {
@@ -26,8 +29,8 @@ func (a *Access) OwnershipRules() string {
 		if owner != "" {
 			owned = append(owned, prefix)
 		}
-		// Describe each owned prefix, and each longer prefix within it, because that may be an exception
-		// whose keys are shared. The prefixes come in byte order, so the shorter one is already listed.
+		// If the keys of "orders:" have owners, "orders:all:" gets a line too, because its keys may be
+		// shared. The prefixes come in byte order, so "orders:" is already in owned.
 		if hasAnyPrefix(prefix, owned) {
 			fmt.Fprintf(&rules, "%q: %q %t %t %q\n", prefix, owner, isPersonal, policy.IsInbox, a.Namespaces.Separator())
 		}

@@ -18,25 +18,28 @@ func (a *Access) MayResume(q Query, isRequested bool, override *bool) bool {
 		return true
 	}
 
-	// Without the setting resume, only the setting history can take the right away.
+	// The override "false" only undoes ResumeAlways.
 	mode := a.Namespaces.For(q.Key).Resume
+	if mode == namespace.ResumeAlways && override != nil {
+		mode = namespace.ResumeHistory
+	}
+
+	// If the subscribe hook has admitted the client, the client's own request does not count.
+	hasValidRequest := isRequested && q.Proof != message.BackendProof
 	history := q.historyOfSubscriber()
-	if mode == namespace.ResumeDefault {
-		return !a.permissionFor(history).LimitsResume || a.Decide(history) == Allowed
-	}
 
-	// A namespace can turn resuming on too, unless a backend has overridden that with "false".
-	if mode == namespace.ResumeAlways && override == nil {
+	switch mode {
+	case namespace.ResumeDefault:
+		// Every subscriber may resume, unless the operator has chosen who may read the history.
+		isHistoryChosen := a.permissionFor(history).LimitsResume
+		return !isHistoryChosen || a.Decide(history) == Allowed
+	case namespace.ResumeAlways:
 		return true
+	case namespace.ResumeRequested:
+		return hasValidRequest
+	default: // namespace.ResumeHistory
+		return hasValidRequest && a.Decide(history) == Allowed
 	}
-
-	// Any other client must ask. If the subscribe hook has admitted it, only the hook decides.
-	if !isRequested || q.Proof == message.BackendProof {
-		return false
-	}
-
-	// With ResumeRequested, asking is enough. Otherwise the client needs the right to the history.
-	return mode == namespace.ResumeRequested || a.Decide(history) == Allowed
 }
 
 // DecideAnyProtocol decides whether the client of q could subscribe with at least one protocol. It

@@ -19,6 +19,15 @@
 //   - A stranger has no credential, and comes through a proxy to a node that is open only to its own
 //     machine.
 //
+// The field Rules of a request says what kind of caller has made it:
+//
+//	grant.PerKey       a client that sends a credential with each key
+//	grant.Legacy       the same, but legacy_history may let it read without a token
+//	grant.Connected    a client that identifies itself once per connection, as in Centrifuge
+//	grant.AnyProtocol  a client whose subscription may use any protocol, as with an acknowledgement
+//	grant.Signed       a client of a Pusher app, which that protocol has already checked
+//	grant.Backend      a caller with an API key, to which no rule applies
+//
 // # How access ends
 //
 // A request in progress fails, because its grant.Grant calls the same procedure again whenever it
@@ -95,7 +104,7 @@ func (a *Authority) Grant(r grant.Request) (grant.Grant, error) {
 	r.Credential = confirmed
 
 	verdict := a.Verdict(r)
-	if verdict < auth.AskBackend {
+	if verdict == auth.Denied || verdict == auth.NeedsToken {
 		return grant.Grant{}, a.Refusal(r, verdict)
 	}
 

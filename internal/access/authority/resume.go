@@ -20,7 +20,8 @@ func (a *Authority) MayResume(r grant.Request) bool {
 		return true
 	}
 
-	// Without the setting resume, the right to the history is enough, whichever rule gives it.
+	// Without the setting resume, the right to the history is enough. Access.MayResume knows only the
+	// namespace, but decide can also give that right, for example to a listed client.
 	if access.Namespaces.For(r.Key).Resume != namespace.ResumeDefault {
 		return false
 	}
@@ -32,8 +33,8 @@ func (a *Authority) MayResume(r grant.Request) bool {
 // asksToResume reports whether the client of r counts as having made the subscription itself, with
 // the request to resume.
 func asksToResume(access *auth.Access, r *grant.Request) bool {
-	// A Connected client says whether it wants to resume. If it is listed, the node has subscribed it,
-	// so it has requested nothing.
+	// A Connected client, such as a Centrifuge SDK, says whether it wants to resume. If it is listed,
+	// the node has subscribed it, so it has requested nothing.
 	if r.Rules == grant.Connected {
 		return r.AsksToResume && !r.IsListed()
 	}

@@ -7,6 +7,10 @@ import (
 	"gopush/internal/namespace"
 )
 
+// This file turns a grant.Request into an auth.Query for each right that it needs. Package auth
+// knows the settings. The rules here add what only the request knows: whether its client is listed,
+// and what kind of caller that is (r.Rules, whose values the package comment explains).
+
 // rights has the right that each auth.Action needs.
 var rights = [...]grant.Rights{
 	auth.Subscribe: grant.Subscribe, auth.Publish: grant.Publish, auth.History: grant.History,
@@ -39,7 +43,7 @@ func queryOf(r *grant.Request, action auth.Action) auth.Query {
 		Key:           r.Key,
 		User:          r.EntitledUser(),
 		Proof:         r.Proof(),
-		WithRules:     isConnected,
+		WithRules:     isConnected, // The setting "rules" applies only to these clients.
 		IsConnected:   isConnected,
 		IsForwarded:   r.IsForwarded,
 		IsSubscribed:  r.IsSubscribed,
