@@ -19,7 +19,8 @@ const (
 func (k *keeper) examine(ctx context.Context) error {
 	now := time.Now()
 	expired, due := k.selectDue(now)
-	planned, source := k.planRound(ctx, due)
+	planned := planRound(due)
+	source := newConsumerLists(ctx, k.store, planned)
 
 	// A failed look does not keep the other samples from being removed.
 	gone, lookErr := findGone(ctx, source, planned, now)

@@ -68,21 +68,17 @@ func (k *keeper) isDue(s *sample, now time.Time) bool {
 	return pause >= urgentPause && k.isUrgent(s.Owner)
 }
 
-// planRound returns the first samples that fit into one round, and the store in which to look for
-// their objects.
-func (k *keeper) planRound(ctx context.Context, samples []*sample) ([]*sample, Store) {
-	lists := consumerLists{Store: k.store, byGroup: map[groupID]func() ([]message.Consumer, error){}}
-	var planned []*sample
+// planRound returns the first samples that fit into one round: at most maxExamined, with the
+// consumers of at most maxListedGroups groups.
+func planRound(samples []*sample) (planned []*sample) {
+	isListed := map[groupID]bool{}
 	for _, s := range samples {
-		group := groupID{s.Place.Key, string(s.Place.Set)}
-		needsNewList := s.Place.Form == formConsumer && lists.byGroup[group] == nil
-		if needsNewList {
-			if len(lists.byGroup) == maxListedGroups {
+		if s.Place.Form == formConsumer {
+			group := s.Place.group()
+			if !isListed[group] && len(isListed) == maxListedGroups {
 				continue
 			}
-			lists.byGroup[group] = sync.OnceValues(func() ([]message.Consumer, error) {
-				return k.store.Consumers(ctx, group.key, group.name)
-			})
+			isListed[group] = true
 		}
 
 		planned = append(planned, s)
@@ -90,17 +86,32 @@ func (k *keeper) planRound(ctx context.Context, samples []*sample) ([]*sample, S
 			break
 		}
 	}
-	return planned, lists
+	return planned
 }
 
 // groupID identifies a consumer group.
 type groupID struct{ key, name string }
 
-// consumerLists is a Store that lists the consumers of each group at most once. It knows only the
-// groups that planRound has entered, which are those of all planned samples.
+func (p *place) group() groupID { return groupID{p.Key, string(p.Set)} }
+
+// consumerLists is a Store for one round. To look up a consumer, the store must list its whole
+// group, so all consumers of a group share one list.
 type consumerLists struct {
 	Store
-	byGroup map[groupID]func() ([]message.Consumer, error)
+	byGroup map[groupID]func() ([]message.Consumer, error) // Each function asks the store only once.
+}
+
+// newConsumerLists returns the Store in which to look up the planned samples, and no others.
+func newConsumerLists(ctx context.Context, source Store, planned []*sample) consumerLists {
+	lists := consumerLists{Store: source, byGroup: map[groupID]func() ([]message.Consumer, error){}}
+	for _, s := range planned {
+		if group := s.Place.group(); s.Place.Form == formConsumer && lists.byGroup[group] == nil {
+			lists.byGroup[group] = sync.OnceValues(func() ([]message.Consumer, error) {
+				return source.Consumers(ctx, group.key, group.name)
+			})
+		}
+	}
+	return lists
 }
 
 func (c consumerLists) Consumers(_ context.Context, key, group string) ([]message.Consumer, error) {

@@ -151,7 +151,7 @@ func TestWorkOfOneRoundIsBounded(t *testing.T) {
 	}
 	samples := l.ledger.list()
 	slices.SortFunc(samples, func(a, b *sample) int { return strings.Compare(string(a.Place.Name), string(b.Place.Name)) })
-	if planned, _ := l.keeper.planRound(t.Context(), samples); len(planned) != 2*maxListedGroups {
+	if planned := planRound(samples); len(planned) != 2*maxListedGroups {
 		t.Errorf("a round has %d consumers, want both of each of %d groups", len(planned), maxListedGroups)
 	}
 	syncLedger(t, l)

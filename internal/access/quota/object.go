@@ -60,9 +60,10 @@ func Timed(kind Kind, key string, bytes int, keep time.Duration) Object {
 	}
 }
 
-// wakeUpObject returns the object for what remains of a wake-up for a day: the webhook's result and
-// the idempotency key of its event. The delay is the WakeAfter of the key's namespace. A key has about
-// one wake-up in each delay, however many messages it gets.
+// wakeUpObject returns the object for what remains of a wake-up, which notifies a user of a message
+// that has not been acknowledged within the given delay (the setting wake_after). The webhook's
+// result and the idempotency key of its event stay for a day. A key has about one wake-up in each
+// delay, however many messages it gets.
 func wakeUpObject(key string, delay time.Duration) Object {
 	const overhead, keep = 500, 24 * time.Hour
 	return Object{

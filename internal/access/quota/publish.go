@@ -43,21 +43,21 @@ func (l *Limiter) admit(p Publish, nodeLimits Limits) error {
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.clients.get(id).drained(time.Since(l.started), limits)
-	after, err := before.add(cost, limits)
+	if hasRates := limits.Rate > 0 || limits.Bytes > 0; !hasRates {
+		return l.useSpaceLocked(&p, int64(cost), limits)
+	}
+
+	withoutMessage := l.clients.get(id).drained(time.Since(l.started), limits)
+	withMessage, err := withoutMessage.add(cost, limits)
 	if err == nil {
 		err = l.useSpaceLocked(&p, int64(cost), limits)
 	}
-
-	if hasRates := limits.Rate > 0 || limits.Bytes > 0; !hasRates {
-		return err // There is no usage to remember.
-	}
 	if err != nil {
 		// The message costs nothing, but a client that keeps trying must stay in the table.
-		l.clients.put(id, before)
+		l.clients.put(id, withoutMessage)
 		return err
 	}
-	l.clients.put(id, after)
+	l.clients.put(id, withMessage)
 	return nil
 }
 
