@@ -131,10 +131,7 @@ func (d *dialledConn) handleControlFrame(kind string, args [][]byte) bool {
 	case "pdropped":
 		h.DroppedPattern(name, word)
 	case "failed":
-		if len(args) != 2 {
-			return false
-		}
-		return d.handleRequestError(word, decodeError(string(args[1])))
+		return d.handleFailure(args)
 	case "hello":
 		return d.handleHello(args[0])
 	case "renew":

@@ -84,16 +84,24 @@ func (d *dialledConn) handleAnswer(args [][]byte) bool {
 	return true
 }
 
-// handleRequestError fails the request with the given ID, with the error that the peer sent. It
-// returns false if err is nil, because the peer's frame then contained no valid error.
-func (d *dialledConn) handleRequestError(id string, err error) bool {
+// handleFailure handles a "failed" frame with the arguments ID ERROR, and reports whether it was
+// well-formed.
+func (d *dialledConn) handleFailure(args [][]byte) bool {
+	if len(args) != 2 {
+		return false
+	}
+	id, err := string(args[0]), decodeError(string(args[1]))
+	if err == nil {
+		return false
+	}
+
 	d.queue.mu.Lock()
 	defer d.queue.mu.Unlock()
 	if r := d.requests[id]; r != nil {
 		delete(d.requests, id)
 		r.finish(err)
 	}
-	return err != nil
+	return true
 }
 
 // requestNumbers sends a request whose answer must consist of n numbers.
