@@ -51,34 +51,44 @@ func (e *endpoint) run(ctx context.Context, read func() error) error {
 }
 
 // exchangeFrames runs the writer of the queue and the given read function until one of them fails or
-// ctx ends. It then allows up to one second for writing the remaining data, and returns the reason
-// why the connection ended.
+// ctx ends. It returns the reason why the connection ended.
+//
+// Whatever comes first, the end takes the same course: the writer returns and closes the connection,
+// which makes "read" return too. To stop a writer that has not failed, the queue is closed. The writer
+// then has closeTimeout to write the remaining data.
 func (e *endpoint) exchangeFrames(ctx context.Context, read func() error) error {
-	conn := e.in.conn // A timer may outlive this call, and must not keep the node in memory.
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		beat := resp.AppendBulk(appendHeader(nil, e.kind, 1), e.frameName("beat")) // sent when the link is idle
-		if err := e.queue.writeLoop(conn, e.links.cfg.Beat, beat); err != nil {
-			e.setCloseReason(err)
-		}
-		conn.Close()
-	})
-
-	// Each way to end leads to a closed connection, which makes "read" return: the writer closes it
-	// when it has emptied the closed queue or has failed, and a timer closes it if the writer hangs.
+	var writer sync.WaitGroup
+	writer.Go(e.writeAndClose)
 	stop := context.AfterFunc(ctx, func() {
 		e.setCloseReason(ErrStopped)
-		e.queue.close()
-		time.AfterFunc(closeTimeout, func() { conn.Close() })
+		e.stopWriter()
 	})
 	defer stop()
 
-	err := e.setCloseReason(read())
+	readErr := read() // blocks for as long as the link is up
+
+	reason := e.setCloseReason(readErr)
+	timeout := e.stopWriter()
+	writer.Wait()
+	timeout.Stop()
+	return reason
+}
+
+// writeAndClose writes the queue until it is closed and empty, or a write fails. It then closes the
+// connection.
+func (e *endpoint) writeAndClose() {
+	heartbeat := resp.AppendBulk(appendHeader(nil, e.kind, 1), e.frameName("beat"))
+	if err := e.queue.writeLoop(e.in.conn, e.links.cfg.Beat, heartbeat); err != nil {
+		e.setCloseReason(err)
+	}
+	e.in.conn.Close()
+}
+
+// stopWriter closes the queue. It returns a timer that closes the connection if the writer hangs.
+func (e *endpoint) stopWriter() *time.Timer {
 	e.queue.close()
-	closing := time.AfterFunc(closeTimeout, func() { conn.Close() })
-	wg.Wait()
-	closing.Stop()
-	return err
+	conn := e.in.conn // The timer may outlive the link. Through e, it would keep the node in memory.
+	return time.AfterFunc(closeTimeout, func() { conn.Close() })
 }
 
 // closeTimeout limits the time for writing the remaining data when a connection ends.

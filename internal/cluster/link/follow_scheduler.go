@@ -8,8 +8,12 @@ import (
 	"gopush/internal/channel"
 )
 
-// The operations on one follower set run one at a time, in the order of their arrival. Those on different
-// sets run concurrently:
+// A follower set holds the links that follow one key or pattern, and commands such as FOLLOW are
+// operations on it. A FOLLOW may wait for the store, so a worker performs it while the link's reader
+// goes on. Later operations on that set must not overtake it, but other sets need not wait.
+//
+// So a set is either idle or busy. A busy set belongs to one goroutine, and further operations wait in
+// the queue of the set:
 //
 //	a link's reader ─> dispatch ─> queue of the set ─> sink.jobs ─> a worker ─┬─> perform
 //	                      └─ the set is idle, and the operation is quick ─────┘
@@ -38,7 +42,7 @@ const (
 	opRelease // unsubscribes from the channel after a member was removed from the follower set
 )
 
-// setWork is the state of a follower set while an operation on it is running or queued.
+// setWork is the state of a busy follower set. Setting followerSet.work makes the set busy.
 type setWork struct {
 	queue  []op         // the operations that have not begun
 	buffer followBuffer // open while opFollow runs
@@ -53,7 +57,8 @@ func (s *sink) dispatch(f followTarget, o op) {
 		o.link.replyToFollow(f, 0, errEmptyKey)
 		return
 	}
-	switch set, by := s.schedule(f, o); by {
+	set, by := s.schedule(f, o)
+	switch by {
 	case byWorker:
 		s.jobs.waitForSpace()
 	case byCaller:
@@ -74,11 +79,11 @@ const (
 
 // schedule decides who performs o, and queues it for a worker or reserves the set for the caller:
 //
-//	Operation  Follower set  Performed by
-//	opFollow   any, or none  a worker, because it may block
-//	another    none          nobody, because nothing follows f
-//	another    busy          a worker, after the earlier operations
-//	another    idle          the caller
+//	Operation     Follower set    Performed by
+//	opFollow      made if needed  a worker, because it may block
+//	other kinds   does not exist  nobody, because nothing follows f
+//	other kinds   is busy         a worker, after the earlier operations
+//	other kinds   is idle         the caller
 func (s *sink) schedule(f followTarget, o op) (*followerSet, performer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,7 +99,7 @@ func (s *sink) schedule(f followTarget, o op) (*followerSet, performer) {
 		s.submit(set, o)
 		return set, byWorker
 	}
-	set.work = new(setWork) // Other operations now wait in its queue.
+	set.work = new(setWork) // The set is busy until the caller calls handOver.
 	return set, byCaller
 }
 
@@ -125,7 +130,11 @@ func (s *sink) submit(set *followerSet, o op) {
 func (s *sink) runWorkers(ctx context.Context) {
 	var workers sync.WaitGroup
 	slots := make(chan struct{}, maxWorkers)
-	for ref := s.jobs.take(); ref != 0; ref = s.jobs.take() {
+	for {
+		ref := s.jobs.take()
+		if isClosed := ref == 0; isClosed {
+			break
+		}
 		slots <- struct{}{}
 		workers.Go(func() {
 			s.runQueuedOps(ctx, ref)

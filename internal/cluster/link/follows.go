@@ -5,14 +5,20 @@ import (
 	"fmt"
 
 	"gopush/internal/channel"
+	"gopush/internal/message"
 )
 
 // Each member of a follower set holds exactly one subscription of the sink to the set's channel. This
 // file has the operations that add, count and remove members. They run without sink.mu, and take it
 // only around their changes, because the hub must not be called with that lock held.
 
-// follow handles a peer's request for the messages of a key or pattern. Subscribing may block, and the
-// channel may already post messages meanwhile. These are buffered, and sent after the confirmation.
+// follow handles a peer's request for the messages of a key or pattern. The peer must get the
+// confirmation before any message. But the channel posts messages as soon as the sink has subscribed,
+// even before that call returns, so they wait in a buffer:
+//
+//	beginFollow        subscribe                     completeFollow
+//	opens the buffer   returns lastEmitted = 7,      sends "followed 7", then 8 and 9,
+//	                   while 8 and 9 are buffered    and makes the link a member
 func (s *sink) follow(ctx context.Context, set *followerSet, o op) {
 	request, isOpen := s.beginFollow(set, o.link)
 	if !isOpen {
@@ -27,14 +33,16 @@ func (s *sink) follow(ctx context.Context, set *followerSet, o op) {
 	}
 
 	if isNewMember := s.completeFollow(set, request, sub); !isNewMember {
-		s.unsubscribe(sub.channel)
+		s.unsubscribe(sub.channel) // Only a new member needs a further subscription.
 	}
 }
 
 // followRequest is a request to follow that is in progress.
 type followRequest struct {
-	link      *acceptedConn
-	wasMember bool // the link was in the set already, so it gets the posted messages directly
+	link *acceptedConn
+	// wasMember means that the peer repeats its request. A member gets the posted messages directly,
+	// and needs nothing from the buffer.
+	wasMember bool
 }
 
 // beginFollow starts to buffer the messages of the set, unless the link has closed.
@@ -90,14 +98,19 @@ func (s *sink) completeFollow(set *followerSet, request followRequest, sub subsc
 	}
 
 	set.members = append(set.members, member{link: uint32(a.index)})
+	s.sendBuffered(a, set, buffered, sub.lastEmitted)
+	return true
+}
+
+// sendBuffered queues the buffered messages for a new member. For a key, it skips those up to
+// lastEmitted, which the peer reads from the store. The caller must hold s.mu.
+func (s *sink) sendBuffered(a *acceptedConn, set *followerSet, buffered []*message.Message, lastEmitted int64) {
 	for _, m := range buffered {
-		// For a key, the peer reads the messages up to lastEmitted from the store.
-		if set.pattern || m.ID > sub.lastEmitted {
+		if set.pattern || m.ID > lastEmitted {
 			s.head = appendMessageHead(s.head[:0], set, m)
 			s.queueMessage(a, s.head, m)
 		}
 	}
-	return true
 }
 
 // subscription is a subscription of the sink to a channel.
@@ -121,7 +134,9 @@ func (s *sink) subscribe(ctx context.Context, set *followerSet, peerEmitted int6
 		return subscription{}, err
 	}
 
-	if postedRef != set.ref { // Post would not find the set.
+	// A channel takes the offered ref unless it already has one for this sink. With another ref than
+	// that of the set, Post would not find the set.
+	if postedRef != set.ref {
 		s.unsubscribe(sub.channel)
 		return subscription{}, fmt.Errorf("the channel of %q has the name %d, not %d", set.name, postedRef, set.ref)
 	}

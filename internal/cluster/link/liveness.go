@@ -13,7 +13,16 @@ import (
 // wraps message.ErrUnknown.
 var ErrBroken = fmt.Errorf("%w: the link broke", message.ErrUnknown)
 
-// liveness is what a Link knows about the peer's process. It is guarded by Link.mu.
+// liveness is what a Link knows about the peer's process. The cluster may take over the keys of a
+// process that has crashed, so it must tell a crash from other reasons for a broken link:
+//
+//	What happens                                         Has the process crashed?
+//	the connection closes, and a new one is refused      it seems so
+//	another process answers at the address               it seems so
+//	the connection falls silent                          unknown, because the network may have failed
+//	the process announces that it leaves, and closes     no
+//
+// It is guarded by Link.mu.
 type liveness struct {
 	// joinedInstance is the instance of the last process that has announced that it has joined. It
 	// is "" if there was none, or if that process has left and its connection has ended.
@@ -71,6 +80,18 @@ func (l *Link) CloseIfSilent(ctx context.Context) {
 	}
 }
 
+// setHello records the peer's Hello, and reports whether its process has ever joined the cluster.
+func (l *Link) setHello(h Hello) (hasJoined bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hello = &h
+	l.liveness.isRefused = false
+	if h.Joined {
+		l.liveness.joinedInstance = h.Instance
+	}
+	return h.Joined || h.Instance == l.liveness.joinedInstance
+}
+
 // recordBreak records that the connection to addr has ended with err.
 func (l *Link) recordBreak(addr string, err error) {
 	l.mu.Lock()
@@ -82,7 +103,8 @@ func (l *Link) recordBreak(addr string, err error) {
 		// Only a closed or reset connection is a sign that the process has ended; see Ended.
 		l.liveness.closedAddr = ""
 	}
-	if errors.Is(err, ErrLeft) && !l.hello.Joined {
+	hasLeftForGood := errors.Is(err, ErrLeft) && !l.hello.Joined // It has not joined again.
+	if hasLeftForGood {
 		l.liveness.joinedInstance = "" // The end of a process that has left is no crash.
 	}
 }

@@ -1,7 +1,6 @@
 package link
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 )
@@ -78,10 +77,7 @@ func (d *dialledConn) send(name string, words []string) {
 		return
 	}
 	if len(words) > 0 {
-		// A new subscriber count normally overwrites a queued count for the same key or pattern. A
-		// count that is set after this command would then reach the peer before the command. Forget
-		// the position of the queued count, so that the next count is appended instead.
-		delete(d.counts, targetOf(name, words[0]))
+		d.sealCount(targetOf(name, words[0]))
 	}
 	d.queue.addWords(commandFrame, append([]string{name}, words...)...)
 	d.queue.unlockAndWake()
@@ -100,34 +96,4 @@ func (d *dialledConn) lockQueue() bool {
 	d.queue.mu.Unlock()
 	d.close(errQueueFull)
 	return false
-}
-
-// countDigits is the number of digits of a subscriber count on the wire. It is fixed so that a
-// queued count can be overwritten in place.
-const countDigits = 10
-
-func (l *Link) sendCount(name, key string, n int) {
-	if d := l.current.Load(); d != nil {
-		d.sendCount(name, key, n)
-	}
-}
-
-// sendCount queues a COUNT or PCOUNT command, or overwrites the number in one that is still queued.
-func (d *dialledConn) sendCount(name, key string, n int) {
-	const maxCount = 9_999_999_999 // the largest number with countDigits digits
-	digits := fmt.Sprintf("%0*d", countDigits, min(max(n, 0), maxCount))
-	if !d.lockQueue() {
-		return
-	}
-	defer d.queue.unlockAndWake()
-
-	target := targetOf(name, key)
-	if at := d.counts[target]; at != nil {
-		copy(at, digits)
-		return
-	}
-	d.queue.addWords(commandFrame, name, key, digits)
-	// addWords puts the whole frame into the tail chunk, so the digits are at its end.
-	end := len(d.queue.tail.bytes) - len(crlf)
-	d.counts[target] = d.queue.tail.bytes[end-countDigits : end]
 }

@@ -142,18 +142,6 @@ func (l *Link) takeAddrs() ([]string, bool) {
 	return l.addrs, !l.removed
 }
 
-// setHello records the peer's Hello, and reports whether its process has ever joined the cluster.
-func (l *Link) setHello(h Hello) (hasJoined bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.hello = &h
-	l.liveness.isRefused = false
-	if h.Joined {
-		l.liveness.joinedInstance = h.Instance
-	}
-	return h.Joined || h.Instance == l.liveness.joinedInstance
-}
-
 // swapErr records why the link is down, or nil if it is up, and returns the previous reason.
 func (l *Link) swapErr(err error) (before error) {
 	l.mu.Lock()

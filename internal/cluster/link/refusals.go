@@ -20,7 +20,8 @@ const (
 	maxRefused = 256
 )
 
-// rejectPeer sends a refused peer the reason, and counts and logs the refusal.
+// rejectPeer sends a refused peer the reason, and counts the refusal. It also logs the refusal, unless it
+// has recently logged the same one, or the peer succeeds with its other secret.
 func (ls *Links) rejectPeer(ctx context.Context, in *input, err error) {
 	if ctx.Err() != nil {
 		return
@@ -34,14 +35,25 @@ func (ls *Links) rejectPeer(ctx context.Context, in *input, err error) {
 		return
 	}
 
-	r, isRefusal := errors.AsType[*refusalError](err)
-	hadWrongSecret := isRefusal && r.peer != "" // Only that refusal records the peer's name.
-	if hadWrongSecret && ls.awaitLinkFrom(ctx, r.peer, now) {
+	if name := nameWithWrongSecret(err); name != "" && ls.awaitLinkFrom(ctx, name, now) {
 		ls.refusals.forget(peer) // Its other secret has worked, so there is nothing to log.
 		return
 	}
+	ls.logRefusal(from, peer.reason, err)
+}
+
+// nameWithWrongSecret returns the name of the node that err refuses because of its secret, or "" for any
+// other error.
+func nameWithWrongSecret(err error) string {
+	if r, ok := errors.AsType[*refusalError](err); ok {
+		return r.peer
+	}
+	return ""
+}
+
+func (ls *Links) logRefusal(from net.Addr, reason RefusalReason, err error) {
 	attrs := []any{"from", from, "err", err}
-	if peer.reason != BadHandshake && ls.isServingAlone() {
+	if reason != BadHandshake && ls.isServingAlone() {
 		attrs = append(attrs, "fix", "correct what differs; if this node is wrong, stop it: the others take over 10 s later")
 	}
 	ls.cfg.Log.Warn("link refused; further refusals for this address are counted but not logged", attrs...)
@@ -99,7 +111,9 @@ func newRefusedPeer(from net.Addr, err error) refusedPeer {
 	host, _, _ := net.SplitHostPort(from.String())
 	peer := refusedPeer{host: host, reason: refusalReason(err)}
 	if peer.reason == SettingsDiffer {
-		peer.text = strings.TrimSuffix(strings.TrimSuffix(err.Error(), noKeysSuffix), excludedSuffix)
+		// The suffix describes this node. When it changes, the refusal is still the same.
+		peer.text = strings.TrimSuffix(err.Error(), noKeysSuffix)
+		peer.text = strings.TrimSuffix(peer.text, excludedSuffix)
 	}
 	return peer
 }
