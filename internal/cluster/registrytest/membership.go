@@ -11,13 +11,20 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
+// In these tests, a member is a simulated process, and a report is the list of serving nodes that its
+// registry passes to it. Each member reaches the server through a Proxy, which injects faults. Most
+// checks have this form:
+//
+//	g.wantReported(all, serving{b})   each member of "all" must soon be told that only b serves
+//	g.wantReported(all, all)          the members of "all" must see exactly each other
+
 func testJoinAndLeave(t *testing.T, g *group) {
 	a, b, c := g.open("n1"), g.open("n2"), g.open("n3")
 	all := []*member{a, b, c}
 	g.wantReported(all, serving{})
 	for i, m := range all {
 		m.join()
-		g.wantReported(all, all[:i+1])
+		g.wantReported(all, serving(all[:i+1]))
 	}
 
 	for i, m := range all {
@@ -79,6 +86,8 @@ func testStandby(_ *testing.T, g *group) {
 	g.wantAlwaysReported(survivors, before, "n1", "n2")
 }
 
+// testLostSession cuts a process off until its session has expired. It must register again by itself, and
+// must never see itself disappear.
 func testLostSession(_ *testing.T, g *group) {
 	other, lost := g.startJoined("n2")[0], g.joinWithShortSession("n1")
 	all := []*member{lost, other}
@@ -98,6 +107,7 @@ func testLostSession(_ *testing.T, g *group) {
 	g.wantReported(all, serving{other})
 }
 
+// testBrokenConnection closes connections while their sessions last, which must cause no report.
 func testBrokenConnection(t *testing.T, g *group) {
 	all := g.startJoined("n1", "n2", "n3")
 	before := reportCounts(all)
@@ -170,6 +180,7 @@ func testDelayedWatch(_ *testing.T, g *group) {
 	g.wantReported(watchers, watchers)
 }
 
+// testTwoPrefixes runs two clusters, one under the prefix of the other. Both have a node n1.
 func testTwoPrefixes(t *testing.T, g *group) {
 	below := newGroup(t, g.kind, g.server, g.prefix+"/below")
 	ours, theirs := g.startJoined("n1", "n2"), below.startJoined("n1", "n3")
@@ -194,6 +205,7 @@ func testInvalidEntries(t *testing.T, g *group) {
 	g.wantReported(all, all)
 }
 
+// testCancelledJoin lets a Join time out. The node must not appear when the server is reachable again.
 func testCancelledJoin(t *testing.T, g *group) {
 	watcher := g.startJoined("n2")[0]
 	m := g.open("n1")

@@ -15,17 +15,20 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// processVariable names the environment variable that makes the test binary act as a node's
-// process. Its value is the server's address, the prefix and the node's name.
+// Only a real process can be suspended. So testPausedProcess starts the test binary a second time, as a
+// child. In the child, Run calls runChild instead of the tests.
+
+// processVariable names the environment variable that makes the test binary act as that child. Its
+// value is the server's address, the prefix and the node's name, separated by spaces.
 const processVariable = "GOPUSH_REGISTRYTEST_PROCESS"
 
-// runAsChildProcess reports whether the environment variable named by processVariable is set, which
-// means that a test has started this binary as a child process. If so, it first registers a node
-// and keeps it registered until standard input ends.
-func runAsChildProcess(t *testing.T, k Kind) bool {
+func isChild() bool { return os.Getenv(processVariable) != "" }
+
+// runChild registers a node, and keeps it registered until standard input ends.
+func runChild(t *testing.T, k Kind) {
 	words := strings.Fields(os.Getenv(processVariable))
 	if len(words) != 3 {
-		return false
+		t.Fatalf("%s has the words %q, want an address, a prefix and a name", processVariable, words)
 	}
 	addr, prefix, name := words[0], words[1], words[2]
 
@@ -38,8 +41,9 @@ func runAsChildProcess(t *testing.T, k Kind) bool {
 	if err := r.Join(ctx); err != nil {
 		t.Fatal(err)
 	}
-	_, err := io.Copy(io.Discard, os.Stdin)
-	return err == nil
+	if _, err := io.Copy(io.Discard, os.Stdin); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // processNode returns the node as which a child process registers.
@@ -48,11 +52,11 @@ func processNode(name string) cluster.Node {
 }
 
 // testPausedProcess suspends a process for longer than its session timeout, as happens when a
-// virtual machine is migrated.
+// virtual machine is migrated. The node must disappear, and register again when it resumes.
 func testPausedProcess(t *testing.T, g *group) {
 	watcher := g.startJoined("n2")[0]
 
-	// The child is this binary. It runs the same top-level test, which ends in runAsChildProcess.
+	// The child runs the same top-level test, so that it gets the same Kind.
 	topLevelTest, _, _ := strings.Cut(t.Name(), "/")
 	cmd := exec.Command(os.Args[0], "-test.run=^"+topLevelTest+"$")
 	cmd.Env = append(os.Environ(), processVariable+"="+strings.Join([]string{g.server.Addr, g.prefix, "n1"}, " "))

@@ -39,7 +39,8 @@ type Kind struct {
 // Run checks that a kind of registry fulfils the contract of cluster.Registry.
 func Run(t *testing.T, k Kind) {
 	t.Helper()
-	if runAsChildProcess(t, k) {
+	if isChild() {
+		runChild(t, k)
 		return
 	}
 	srv := k.Start(t)
