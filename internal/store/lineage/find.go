@@ -8,13 +8,14 @@ import (
 	"gopush/internal/store"
 )
 
-// Current implements store.Versions.CurrentVersion.
+// Current implements store.Versions.CurrentVersion. It returns the current version of the series with
+// the name q.Name or, without a name, of the series that has or had a message with the ID q.ID.
 func Current(r Reader, q store.VersionQuery) *message.Message {
 	if q.Name != "" {
 		return currentOf(r, rowOfSeries(r, q.Name))
 	}
 	if m := r.Message(q.ID); m != nil {
-		return m
+		return m // A message that is still stored is current.
 	}
 
 	// A series without a name is named after its first ID, so that ID needs no search.
@@ -35,7 +36,8 @@ func currentOf(r Reader, ids []int64) *message.Message {
 	return r.Message(lastOf(ids))
 }
 
-// findNewest returns the newest ID of each series that has one of the given IDs.
+// findNewest returns the newest ID of each series that has one of the given IDs. No row leads from an
+// ID to its series, so it searches all series.
 func findNewest(r Reader, ids []int64) (newest []int64) {
 	if len(ids) == 0 {
 		return nil
@@ -55,7 +57,8 @@ func findNewest(r Reader, ids []int64) (newest []int64) {
 
 // hasID reports whether the series with the given hash and row has the ID.
 func hasID(r Reader, hash string, row []int64, id int64) bool {
-	// The row has the first ID and the newest ones. Those between them are in chunks.
+	// The row has the first ID and the newest ones. With the row 10 70 80, the IDs between 10 and 70
+	// are in chunks.
 	mayBeInChunk := len(row) > 1 && row[0] < id && id < row[1]
 	if !mayBeInChunk {
 		return slices.Contains(row, id)
@@ -74,12 +77,13 @@ func firstRow(r Reader, prefix, from string) (name string, row []int64) {
 	return "", nil
 }
 
-// SkipReplaced implements store.Versions.SkipReplaced.
+// SkipReplaced implements store.Versions.SkipReplaced. It maps each ID in a run to the ID before that
+// run. With the run (20, 40], the IDs 10, 30 and 50 become 10, 20 and 50.
 func SkipReplaced(r Reader, ids []int64) []int64 {
 	skipped := slices.Clone(ids)
 	for i, id := range ids {
-		if run, ok := nextRun(r, id); ok {
-			skipped[i] = min(id, run.Before)
+		if run, ok := nextRun(r, id); ok && run.Before < id {
+			skipped[i] = run.Before
 		}
 	}
 	return skipped

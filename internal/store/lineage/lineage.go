@@ -24,7 +24,6 @@ package lineage
 
 import (
 	"iter"
-	"slices"
 
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -62,14 +61,8 @@ func Replace(w Writer, e *store.Entry) bool {
 	}
 
 	s := readState(w)
-	hasUnseenMessages := s.indexed < e.Prev
-	if hasUnseenMessages {
-		s.adopt(w)
-		s.indexed = e.Prev
-	}
-	if s.added >= pruneInterval {
-		s.prune(w)
-	}
+	s.adoptUpTo(w, e.Prev)
+	s.pruneIfDue(w)
 
 	// An edit is refused if it was built from another version than the current one.
 	x := readSeries(w, &e.Message)
@@ -80,16 +73,21 @@ func Replace(w Writer, e *store.Entry) bool {
 
 	addsChunk := x.isRowFull()
 	e.Replaced = s.supersede(w, x, &e.Message)
-	if addsChunk {
+	if addsChunk { // A series of signals forgets its old IDs, or it would grow without end.
 		forgetChunks(w, x.hash, store.SignalIDsFrom(&e.Message))
 	}
 	s.save(w)
 	return true
 }
 
-// adopt finds the versions that were stored without store.Entry.Replaces, as in data of 0.5.0.
-// It adds each version to its series, and removes the message that the version replaces.
-func (s *state) adopt(w Writer) {
+// adoptUpTo examines the messages that were appended since the last replacement, up to the key's last
+// ID. They can include versions that were stored without store.Entry.Replaces, as in data of 0.5.0. To
+// adopt such a version is to add it to its series, and to remove the message that it replaces.
+func (s *state) adoptUpTo(w Writer, last int64) {
+	if s.indexed >= last {
+		return
+	}
+
 	var found []message.Message
 	for m := range w.MessagesAfter(s.indexed) {
 		if m.Meta.IsVersion() {
@@ -100,59 +98,13 @@ func (s *state) adopt(w Writer) {
 		s.supersede(w, readSeries(w, &found[i]), &found[i])
 		s.adopted = found[i].ID
 	}
-}
-
-// series is the state of a series before a version is added to it.
-type series struct {
-	hash    string
-	current *message.Message // the message that the new version replaces, or nil
-	row     []int64          // nil if the new version begins the series
-	isStale bool             // rows are left of an earlier series with this hash, whose message is gone
-}
-
-// isRowFull reports whether the next version moves the IDs of the row to a chunk.
-func (x series) isRowFull() bool { return len(x.row) > store.IDsPerChunk }
-
-// readSeries returns the series to which the message "next" belongs.
-func readSeries(r Reader, next *message.Message) series {
-	hash := hashOf(store.SeriesOf(next))
-	row := r.Row(seriesPrefix + hash)
-	if current := currentOf(r, row); current != nil {
-		return series{hash: hash, current: current, row: row}
-	}
-
-	isStale := row != nil
-	if next.Meta.IsEdit() { // It may be the first edit of a plain message, which has no row.
-		return series{hash: hash, current: r.Message(next.Meta.First), isStale: isStale}
-	}
-	return series{hash: hash, isStale: isStale}
-}
-
-// writeID adds the ID of m to the rows of the series.
-func (x series) writeID(w Writer, m *message.Message) {
-	if x.isStale {
-		deleteSeries(w, x.hash)
-	}
-
-	var row []int64
-	switch {
-	case x.row == nil && m.Meta.IsEdit(): // The edited message is the first version.
-		row = []int64{m.FirstID(), m.FirstID(), m.ID}
-	case x.row == nil:
-		row = []int64{m.FirstID(), m.ID}
-	case x.isRowFull():
-		putChunk(w, x.hash, x.row[1:])
-		row = []int64{x.row[0], m.ID}
-	default:
-		row = append(slices.Clip(x.row), m.ID) // Clip makes append copy the Reader's numbers.
-	}
-	w.PutRow(seriesPrefix+x.hash, row)
+	s.indexed = last
 }
 
 // supersede makes m the current version of x, and returns the version that it has removed.
 func (s *state) supersede(w Writer, x series, m *message.Message) (removed store.Version) {
 	x.writeID(w, m)
-	if x.row == nil {
+	if isNewSeries := x.row == nil; isNewSeries {
 		s.added++
 	}
 	s.indexed = m.ID
@@ -166,22 +118,27 @@ func (s *state) supersede(w Writer, x series, m *message.Message) (removed store
 	return store.VersionOf(x.current)
 }
 
-// addRun stores a run, and merges it with the runs that it touches. The argument "newest" is the key's
-// last ID, after which no run can follow.
+// addRun stores a run, merged with the runs that it touches. For example, the run (20, 30] joins
+// (10, 20] on its left and (30, 40] on its right to (10, 40]. The argument "newest" is the key's last ID.
 func (s *state) addRun(w Writer, run store.Run, newest int64) {
-	s.added++
-	if left := w.Row(runName(run.Before)); left != nil {
-		w.DeleteRow(runName(run.Before))
-		run.Before = left[0]
-		s.added--
+	var merged int64 // the number of neighbours whose rows disappear
+
+	leftName := runName(run.Before)
+	if row := w.Row(leftName); row != nil {
+		run.Before = parseRun(leftName, row).Before
+		w.DeleteRow(leftName)
+		merged++
 	}
-	if run.Last < newest {
+
+	if mayHaveRight := run.Last < newest; mayHaveRight {
 		if right, ok := nextRun(w, run.Last); ok && right.Before == run.Last {
-			run.Last = right.Last // The new row overwrites that of the neighbour, which has this name.
-			s.added--
+			run.Last = right.Last // The new row gets the neighbour's name, and overwrites its row.
+			merged++
 		}
 	}
+
 	w.PutRow(runName(run.Last), []int64{run.Before})
+	s.added += 1 - merged
 }
 
 // Delete implements store.Versions.DeleteVersions. It deletes the messages with the given IDs. With

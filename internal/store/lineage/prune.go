@@ -13,19 +13,35 @@ const (
 	pruneRows     = 3 * pruneInterval
 )
 
-// prune removes some of the rows that are no longer needed:
+// pruneIfDue removes some of the rows that are no longer needed:
 //   - A series is outdated when its current version is gone.
 //   - A run is outdated when the message after it is gone, because only that message names the run
 //     in Prev. Runs up to s.adopted are kept; see store.Lineage.Adopted.
-func (s *state) prune(w Writer) {
+func (s *state) pruneIfDue(w Writer) {
+	if s.added < pruneInterval {
+		return
+	}
 	s.added = 0
-	for _, name := range nextNames(w, seriesPrefix, &s.seriesCursor) {
+	s.pruneSeries(w)
+	s.pruneRuns(w)
+}
+
+func (s *state) pruneSeries(w Writer) {
+	names, next := nextNames(w, seriesPrefix, s.seriesCursor)
+	s.seriesCursor = next
+	for _, name := range names {
 		if currentOf(w, w.Row(name)) == nil {
 			deleteSeries(w, name[len(seriesPrefix):])
 		}
 	}
-	for _, name := range nextNames(w, runPrefix, &s.runCursor) {
-		if last := decodeID(name[len(runPrefix):]); last > s.adopted && !hasSuccessor(w, last) {
+}
+
+func (s *state) pruneRuns(w Writer) {
+	names, next := nextNames(w, runPrefix, s.runCursor)
+	s.runCursor = next
+	for _, name := range names {
+		last := decodeID(name[len(runPrefix):])
+		if last > s.adopted && !hasSuccessor(w, last) {
 			w.DeleteRow(name)
 		}
 	}
@@ -35,7 +51,8 @@ func (s *state) prune(w Writer) {
 const maxForgottenChunks = 512
 
 // forgetChunks removes the chunks of a series that have only IDs below the given one. It keeps the
-// first chunk, from which Export takes the ID with which the series begins.
+// first chunk, from which Export takes the ID with which the series begins. The argument "below" is a
+// result of store.SignalIDsFrom.
 func forgetChunks(w Writer, hash string, below int64) {
 	if below == 0 {
 		return // The series keeps all its IDs.
@@ -47,23 +64,21 @@ func forgetChunks(w Writer, hash string, below int64) {
 		}
 		names = append(names, name)
 	}
-	for i := len(names) - 1; i > 0; i-- { // names[0] is the first chunk.
-		w.DeleteRow(names[i])
+	if len(names) > 1 {
+		deleteNamed(w, names[1:]) // all but the first chunk
 	}
 }
 
-// nextNames returns the names of the next rows to examine, and advances the cursor. The cursor holds
-// the first eight bytes of a name after its prefix. After the last row, it returns to the beginning.
-func nextNames(r Reader, prefix string, cursor *int64) (names []string) {
-	for name := range r.Rows(prefix, encodeID(*cursor)) {
+// nextNames returns the names of up to pruneRows rows from the cursor on, and the cursor for the next
+// call. A cursor is the first eight bytes of a name after its prefix, as a number.
+func nextNames(r Reader, prefix string, cursor int64) (names []string, next int64) {
+	for name := range r.Rows(prefix, encodeID(cursor)) {
 		if len(names) == pruneRows {
-			*cursor = decodeID(name[len(prefix):])
-			return names
+			return names, decodeID(name[len(prefix):])
 		}
 		names = append(names, name)
 	}
-	*cursor = 0
-	return names
+	return names, 0 // The next call begins at the first row again.
 }
 
 // hasSuccessor reports whether the message that directly followed the given ID is still stored.
@@ -98,6 +113,11 @@ func deleteRows(w Writer, prefix string) {
 	for name := range w.Rows(prefix, "") {
 		names = append(names, name)
 	}
+	deleteNamed(w, names)
+}
+
+// deleteNamed deletes the rows with the given sorted names.
+func deleteNamed(w Writer, names []string) {
 	for _, name := range slices.Backward(names) { // A sorted slice shrinks fastest from its end.
 		w.DeleteRow(name)
 	}

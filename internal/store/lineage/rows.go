@@ -17,7 +17,7 @@ const (
 // state is the row that every key with versions has.
 type state struct {
 	indexed int64 // all versions up to this ID are in their series
-	adopted int64 // the ID of the last version that state.adopt has found; see store.Lineage
+	adopted int64 // the ID of the last version that adoptUpTo has found; see store.Lineage
 	expires int64 // no version expires after this time, in Unix milliseconds
 	added   int64 // the number of series and runs that were added since the last pruning
 	// The next pruning continues at the rows whose names, after the prefix, begin with these
