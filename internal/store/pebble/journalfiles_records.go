@@ -31,7 +31,9 @@ func (f journalFiles) eachRecord(number uint64, visit func(record []byte, follow
 		return err
 	}
 
-	in := recordReader{bufio.NewReaderSize(file, int(min(info.Size(), 1<<20))), info.Size(), number}
+	const maxBufferBytes = 1 << 20
+	buffered := bufio.NewReaderSize(file, int(min(info.Size(), maxBufferBytes)))
+	in := recordReader{file: buffered, left: info.Size(), number: number}
 	followsInvalid := false
 	for {
 		record, status, err := in.next()
@@ -95,7 +97,7 @@ func (r *recordReader) next() ([]byte, recordStatus, error) {
 	switch {
 	case sum == checksum(r.number, record):
 		return record, validRecord, nil
-	case size == 0:
+	case size == 0: // A journal is filled with zeros ahead of the writes, so its records end here.
 		return nil, noRecord, nil
 	}
 	return nil, invalidRecord, nil
@@ -123,13 +125,22 @@ func splitRecord(record []byte, apply func(batch []byte) error) error {
 // storesMessage reports whether a journal record adds a message.
 func storesMessage(record []byte) (found bool) {
 	_ = splitRecord(record, func(batch []byte) error {
-		for entries := batchrepr.Read(batch); len(entries) > 0 && !found; {
-			kind, name, _, _, _ := entries.Next() // splitRecord has validated the batch.
-			found = kind == pebbledb.InternalKeyKindSet && name[0] == messagePrefix
-		}
+		found = found || hasMessageEntry(batch)
 		return nil
 	})
 	return found
+}
+
+// hasMessageEntry reports whether a valid batch adds a message.
+func hasMessageEntry(batch []byte) bool {
+	entries := batchrepr.Read(batch)
+	for len(entries) > 0 {
+		kind, name, _, _, _ := entries.Next() // Next removes the entry from entries.
+		if kind == pebbledb.InternalKeyKindSet && name[0] == messagePrefix {
+			return true
+		}
+	}
+	return false
 }
 
 // isValidBatch reports whether b is a well-formed batch with the declared number of entries. Pebble does
