@@ -6,7 +6,16 @@ import (
 	"time"
 )
 
-// A switchover is a planned failover: the primary is shut down, and a standby is promoted.
+// After a failover, a node tells the new server which commits it must have. If one is missing, the server
+// records a loss.
+//
+// A switchover is a planned failover: the primary is shut down, and a standby is promoted. An
+// asynchronous standby cannot know whether it got everything, so it assumes a loss unless all nodes
+// confirm the opposite. A node may confirm only if it has used the primary until its end:
+//
+//	last commit ──────────> "the server is down" ──────────> the node reaches the new server
+//	├──── maxBlindTime ────┤
+//	├───────────────────── maxSwitchoverTime ──────────────┤
 
 // maxBlindTime limits the time between a node's last commit and the report that the server is down.
 // Within this limit, the node knows that it used the server until the shutdown, and may confirm
@@ -34,9 +43,9 @@ type commit struct {
 type witness struct {
 	mu     sync.Mutex
 	latest commit // has the highest number
-	// recent holds the commits that may be this node's last one in the WAL, at most one for each
-	// concurrent call. A commit is dropped once it is known not to be the last: a commit that was sent
-	// after its acknowledgement has succeeded.
+	// recent holds the commits that may be this node's last one in the WAL. A transaction gets its
+	// number before it commits, so concurrent commits can reach the WAL in another order than that of
+	// their numbers. Only a commit that was acknowledged before another was sent is surely earlier.
 	recent  []commit
 	outage  time.Time // the first report of an outage after the latest commit, or zero
 	idLimit int64     // the highest ID limit that this node has written
@@ -98,7 +107,8 @@ func (w *witness) noteCommit(c commit, currentTerm func() *term) {
 	}
 
 	precedesInWAL := func(old commit) bool { return old.term != c.term || old.acknowledged.Before(c.sent) }
-	w.recent = append(slices.DeleteFunc(w.recent, precedesInWAL), c)
+	w.recent = slices.DeleteFunc(w.recent, precedesInWAL)
+	w.recent = append(w.recent, c)
 
 	if c.sent.After(w.outage) {
 		w.outage = time.Time{} // The server has come back.
