@@ -16,17 +16,20 @@ import (
 	"gopush/internal/store"
 )
 
-// A full Redis evicts Redis keys unless its maxmemory-policy is noeviction. A gopush key whose
-// record (the Redis key with its last ID and counters) was evicted looks as if it never had
-// messages. So for a key without a record, the store reports an Info.Since above all IDs assigned
-// before the last eviction. Clients that resume from an earlier ID then get a gap notice.
+// A key whose record (the Redis key with its last ID and counters) is gone looks as if it never had
+// messages. So for a key without a record, the store reports an Info.Since above all IDs that the key may
+// have had. Clients that resume from an earlier ID then get a gap notice. A record can be gone because:
 //
-// Twice a second, the store reads INFO of each master. setformat.lua compares the eviction counters
-// with the values that the nodes have saved in Redis. If there were new evictions, it raises the ID
-// that is reported as Info.Since.
+//	Cause                                 The key's IDs were at most
+//	Redis was emptied                     dataHistory.created
+//	a full Redis has evicted the record   dataHistory.evictedUpTo
+//	the record has expired                the current time minus retention
 //
-// The scripts also detect an eviction that no node has noticed yet, because they read the eviction
-// counter of their server when a key has no record. See the function "began" in lua/record.lua.
+// Evictions show in a counter in the INFO of each master. Twice a second, setformat.lua compares the
+// counters with their saved values, and raises evictedUpTo if one has risen. Between these checks, a
+// script that finds no record reads the counter itself; see the function "began" in lua/record.lua.
+//
+// A Redis that has gone back in time is a different case, which the guard detects (guard.go).
 
 // maxLimitAdvance is a safety margin for idUpperBound. Each node saves in Redis the highest
 // message ID that it may assign. Since this store last read those limits, other nodes may have
@@ -71,7 +74,7 @@ func (h *dataHistory) since(now time.Time) int64 {
 // it has 19 digits:
 //
 //	SINCE                    if no master has an eviction policy
-//	SINCEBOUND STATE STATE…  otherwise
+//	SINCEBOUND STATE STATE…  otherwise; the two IDs SINCE and BOUND have no space between them
 //
 // Each STATE has the last known eviction counter of a master. If a script finds that the counter of its
 // server has risen, it uses BOUND, which is above all message IDs, in place of SINCE.
@@ -95,16 +98,16 @@ func (d *dataTracker) timeArgs() []string {
 // raiseKnownLimit records that some node may assign message IDs up to the given limit.
 func (d *dataTracker) raiseKnownLimit(limit int64) { parallel.Raise(&d.knownLimit, limit) }
 
-// idUpperBound returns an upper bound for the message IDs that any node has assigned. It can be far
-// ahead of the clock: whenever Redis evicts the nodes' saved limits, they skip to IDs above all of them.
-func (d *dataTracker) idUpperBound(now time.Time) int64 {
-	return d.highestID(now) + int64(maxLimitAdvance/message.IDTick)
-}
-
 // highestID returns an upper bound for the message IDs that this node has assigned. It is above
 // every loss that the node knows.
 func (d *dataTracker) highestID(now time.Time) int64 {
 	return max(message.IDAt(now), d.knownLimit.Load(), d.LastLoss().UpTo+1)
+}
+
+// idUpperBound is like highestID, but also covers the other nodes, by adding a margin. It can be far
+// ahead of the clock: whenever Redis evicts the nodes' saved limits, they skip to IDs above all of them.
+func (d *dataTracker) idUpperBound(now time.Time) int64 {
+	return d.highestID(now) + int64(maxLimitAdvance/message.IDTick)
 }
 
 func (d *dataTracker) setLoss(loss store.Loss) { d.loss.Store(&loss) }
@@ -167,16 +170,17 @@ func (k keyspace) parseFormatEntry(reply rueidis.RedisMessage) (formatEntry, err
 	if err != nil || len(values) != 5 {
 		return formatEntry{}, fmt.Errorf("%s is not gopush's (%v): use another redis.prefix", k.formatName(), err)
 	}
-	if version := values[0]; version != strconv.Itoa(formatVersion) {
+	version, createdText, identity, evictedText, limitText := values[0], values[1], values[2], values[3], values[4]
+	if version != strconv.Itoa(formatVersion) {
 		return formatEntry{}, fmt.Errorf("what has the prefix %q has format %s, this gopush knows format %d: use the gopush that wrote it, or another redis.prefix",
 			k.prefix, version, formatVersion)
 	}
 
-	created, errCreated := parseID(values[1])
-	evictedUpTo, errEvicted := parseID(values[3])
-	idLimit, errLimit := parseID(values[4])
+	created, errCreated := parseID(createdText)
+	evictedUpTo, errEvicted := parseID(evictedText)
+	idLimit, errLimit := parseID(limitText)
 	if err := cmp.Or(errCreated, errors.Join(errEvicted, errLimit)); err != nil {
 		return formatEntry{}, fmt.Errorf("%s is not gopush's: %w", k.formatName(), err)
 	}
-	return formatEntry{created, values[2], evictedUpTo, idLimit}, nil
+	return formatEntry{created, identity, evictedUpTo, idLimit}, nil
 }

@@ -25,6 +25,10 @@ import (
 //
 // The monitor also calls check, twice a second. That finds the losses that other nodes have recorded,
 // and those of a server that has kept running. guard_check.go has the steps of a check.
+//
+// A check relies on the witness, which remembers this node's latest writes and looks for them on the
+// server. One of those writes is the checkpoint, a number that the node keeps raising in each shard (the
+// data of one master).
 
 // confirmationInterval is the pause between checks while a node waits for other nodes.
 const confirmationInterval = 50 * time.Millisecond
@@ -46,7 +50,7 @@ type guard struct {
 
 	checking chan struct{} // the lock for checks, and for the next two fields
 	identity string        // dataTracker.Identity of the data that the witness knows
-	clues    clues
+	clues    clues         // what helps to judge the current restart or failover
 
 	// isAlone means that this node is the only one that has used Redis in the last few seconds. The
 	// method confirm sets it.
@@ -96,8 +100,9 @@ func (g *guard) enterStoredTerm(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	isChanged := func(s shard) bool { return !s.server.isReplica && !stored.servers.has(s.server) }
-	hasChanged := len(stored.servers) > 0 && slices.ContainsFunc(shards, isChanged)
+	isUncheckedMaster := func(s shard) bool { return !s.server.isReplica && !stored.servers.has(s.server) }
+	hasTerm := len(stored.servers) > 0
+	hasChanged := hasTerm && slices.ContainsFunc(shards, isUncheckedMaster)
 	if hasChanged || stored.isLossDeclared {
 		return errors.New("redis has restarted or failed over since a node last used it: start a node and stop it again, so that it checks for lost data")
 	}
@@ -119,7 +124,8 @@ func (g *guard) admit(ctx context.Context, name string) error {
 		return errors.New("the server is a replica")
 	}
 
-	// A check can accept this server and still fail, for example while another shard is unconfirmed.
+	// What counts is whether the check accepts this server. It can do so and still return an error, for
+	// example while another shard is unconfirmed.
 	err = g.check(ctx, server)
 	if g.hasAccepted(server) {
 		return nil
@@ -145,7 +151,7 @@ func (g *guard) identifyServer(ctx context.Context, name string) (*masterState, 
 func (g *guard) hasAccepted(server *masterState) bool { return g.redis.term.Load().servers.has(server) }
 
 // check inspects all masters, records any loss, and makes the node enter the resulting term. If
-// wanted is not nil, the caller needs only that server to be checked.
+// wanted is not nil, the caller needs only that server, and the check is skipped once it is accepted.
 func (g *guard) check(ctx context.Context, wanted *masterState) error {
 	select {
 	case g.checking <- struct{}{}:

@@ -4,15 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
-// A check takes these steps:
+// A check finds out whether Redis has lost writes. Its result is a term: the masters that may be used,
+// and the latest loss. Redis stores one term for all nodes, and each node keeps its own copy, which its
+// scripts contain. For example, a node finds the master B in place of A, and B lacks its latest write.
+// The node then replaces the term {A, no loss} with {B, a loss up to now}, first in Redis and then in
+// its own copy. A check takes these steps:
 //
-//  1. Survey the shards: which server answers for each, and which checkpoint does it have?
+//  1. Survey the shards: which server answers for the data of each master?
 //  2. Look for this node's latest writes on those servers (witness.go).
 //  3. Judge whether Redis may have lost data (verdict.go).
 //  4. Store the resulting term in Redis, where the other nodes find it (term.go).
@@ -24,9 +27,11 @@ func (g *guard) checkOnce(ctx context.Context, wanted *masterState) error {
 	if err != nil {
 		return err
 	}
-	g.stop.Store(g.describeStop(shards))
+	g.stop.Store(g.describeStop(shards)) // in case the node stops before the next check
+
+	// A master that is receiving its first slots has no shard yet, so the survey has missed it.
 	if wanted != nil && g.redis.pool.isCluster() && !shards.servers().has(wanted) {
-		shards = append(shards, shard{server: wanted}) // The server is receiving its first slots.
+		shards = append(shards, shard{server: wanted})
 	}
 
 	missing, err := g.findMissing(ctx, shards)
@@ -43,10 +48,14 @@ func (g *guard) checkOnce(ctx context.Context, wanted *masterState) error {
 	return g.settle(ctx, shards, missing)
 }
 
+// ownTerm returns this node's copy of the term.
+func (g *guard) ownTerm() term { return g.redis.term.Load().term }
+
 // nothingMissing is the result of findMissing if Redis has all writes. It is below every date.
 const nothingMissing = 0
 
-// findMissing returns the date (see witness) of this node's latest write that Redis lacks.
+// findMissing returns the date of this node's latest write that Redis lacks. A date is a message ID, so
+// a recorded loss covers the write if Loss.UpTo is at least its date.
 func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, err error) {
 	for _, s := range shards {
 		isNew := !g.hasAccepted(s.server)
@@ -54,7 +63,7 @@ func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, 
 		if err != nil {
 			return 0, err
 		}
-		isAfterKnownLoss := date > g.redis.term.Load().loss.UpTo
+		isAfterKnownLoss := date > g.ownTerm().loss.UpTo
 		if isAfterKnownLoss {
 			g.log.Info("redis lacks a write of this node", "server", s.server.id(), "write", date,
 				"checkpoint", s.checkpoint, "expected_checkpoint", g.witness.checkpoints[s.tag].durable)
@@ -72,9 +81,9 @@ func (g *guard) forgetEmptiedData(ctx context.Context, shards survey, missing in
 		return false, nil // If one shard is emptied, the others keep their records.
 	}
 
+	// Emptied data gets a new random identity. Read it again if anything suggests a change.
 	isSuspect := missing != nothingMissing || !g.hasAccepted(shards[0].server)
 	if isSuspect {
-		// This brings g.data.Identity up to date.
 		if err := g.readFormat(ctx); err != nil && !isReply(err) {
 			return false, err
 		}
@@ -116,20 +125,9 @@ func (g *guard) storeNextTerm(ctx context.Context, shards survey, missing int64)
 	if err != nil {
 		return term{}, verdict{}, err
 	}
-	// If this node knows a later loss, Redis has lost the record of it too, and gets it back.
-	next := stored.withLaterLossOf(g.redis.term.Load().term)
-
-	e := evidence{stored: stored, lacksWrite: missing > next.loss.UpTo}
-	if !e.lacksWrite {
-		e.confirmed = g.confirm(ctx, shards)
-	}
-	v := g.judge(ctx, shards, e)
-
-	next.servers = v.accepted.update(stored.servers)
-	if v.hasNewLoss() {
-		if next, err = g.addLoss(ctx, next, missing, v.cause); err != nil {
-			return term{}, verdict{}, err
-		}
+	next, v, err := g.decideNextTerm(ctx, stored, shards, missing)
+	if err != nil {
+		return term{}, verdict{}, err
 	}
 	if next.equals(stored) {
 		return next, v, nil
@@ -137,27 +135,54 @@ func (g *guard) storeNextTerm(ctx context.Context, shards survey, missing int64)
 	return next, v, g.replaceTerm(ctx, stored, next)
 }
 
-// addLoss returns t with a new loss, which is above all IDs that any node may have assigned.
+// decideNextTerm returns the term that must follow the stored one, and the verdict on which it rests.
+func (g *guard) decideNextTerm(ctx context.Context, stored term, shards survey, missing int64) (term, verdict, error) {
+	// If this node knows a later loss, Redis has lost the record of it too, and gets it back.
+	next := stored.withLaterLossOf(g.ownTerm())
+
+	e := evidence{stored: stored, lacksWrite: missing > next.loss.UpTo}
+	if !e.lacksWrite { // A node that misses a write must not confirm the servers.
+		e.confirmed = g.confirm(ctx, shards)
+	}
+	v := g.judge(ctx, shards, e)
+
+	next.servers = v.accepted.update(stored.servers)
+	if !v.hasNewLoss() {
+		return next, v, nil
+	}
+	next, err := g.addLoss(ctx, next, missing, v.cause)
+	return next, v, err
+}
+
+// addLoss returns t with a new loss. Nobody knows which messages are gone, so the loss covers all IDs
+// that any node may have assigned.
 func (g *guard) addLoss(ctx context.Context, t term, missing int64, cause string) (term, error) {
+	// Each node saves in Redis the highest ID that it may assign. Redis may have lost the latest of these
+	// limits too, so the missing write and the previous loss count as well.
 	read := g.redis.B().Hvals().Key(g.keyspace.limitsName()).Build()
 	limits, err := g.redis.pool.do(ctx, read)[0].AsIntSlice()
 	if err != nil {
 		return t, fmt.Errorf("read the ID limits: %w", err)
 	}
-	g.data.raiseKnownLimit(slices.Max(append(limits, missing, t.loss.UpTo)))
+	highest := max(missing, t.loss.UpTo)
+	for _, limit := range limits {
+		highest = max(highest, limit)
+	}
+	g.data.raiseKnownLimit(highest)
 
 	now := g.now()
 	upTo := g.data.idUpperBound(now)
 	t.loss = store.Loss{UpTo: upTo - upTo%message.IDStep, Cause: cause} // rounded to a valid ID
-	// The numbers of the lost epochs are unknown. Nodes begin far fewer than one epoch per
-	// millisecond, so the Unix time in milliseconds is above them all.
+
+	// A loss begins a new epoch (see store.Epochs), whose number must be above those of the lost epochs.
+	// Nodes begin far fewer than one epoch per millisecond, so the Unix time in milliseconds is enough.
 	t.firstEpoch = max(t.firstEpoch+1, now.UnixMilli())
 	return t, nil
 }
 
-// enter makes the node's scripts apply the loss of t, and admits the servers of the given shards.
+// enter updates the node's own term. It gets the loss of t, and the servers of the given shards.
 func (g *guard) enter(t term, shards survey) {
-	own := g.redis.term.Load().term
+	own := g.ownTerm()
 	g.witness.accept(shards, own.servers)
 	if t.loss != own.loss {
 		g.data.setLoss(t.loss)
@@ -175,7 +200,7 @@ func (g *guard) enter(t term, shards survey) {
 // warning for an old loss.
 func (g *guard) warnOfLoss(loss store.Loss, previous term) {
 	isStarting := len(previous.servers) == 0
-	isRecent := loss.UpTo > message.IDAt(g.now())
+	isRecent := loss.UpTo > message.IDAt(g.now()) // A new loss reaches a few seconds into the future.
 	if isRecent || !isStarting {
 		g.log.Warn("redis may have lost messages: clients that resume get gap notices", "reason", loss.Cause)
 	}

@@ -13,15 +13,17 @@ import (
 	"time"
 )
 
-// When a machine with Redis and the only node reboots, no running node can confirm that Redis has
-// all writes. So a node that shuts down cleanly saves its last checkpoints (see witness) in a file,
-// and checks at its next start that Redis still has them. The file says nothing about writes after
-// the shutdown. It is therefore trusted only once, only for a short time, and only if Redis shows
-// no trace of another node.
+// When a machine with Redis and the only node reboots, no running node can confirm that Redis has all
+// writes, so clients would get needless gap notices. A checkpoint can prove it instead. That is a number
+// that the node keeps raising in Redis: a server that has a checkpoint also has all earlier writes.
+//
+// So a node that shuts down cleanly saves its last checkpoints in a file, and checks at its next start
+// that Redis still has them. The file says nothing about writes after the shutdown. It is therefore
+// trusted only once, only for a short time, and only if Redis shows no trace of another node.
 //
 //	each check:  describeStop ─> g.stop
 //	shutdown:    g.stop ─> saveLastStop ─> lastStopFile
-//	next start:  lastStopFile ─> useLastStop ─> clues.rebooted
+//	next start:  lastStopFile ─> useLastStop ─> clues.rebooted, the masters that need no confirmation
 //
 // If Redis stops first, the node's last writes may have no checkpoint after them. The node then saves
 // nothing, because no setting of Redis proves that it comes back with its latest files.
@@ -44,7 +46,9 @@ type lastStop struct {
 	Checkpoints map[string]int64 `json:"checkpoints"` // by the tag of the shard
 	IDLimit     int64            `json:"id_limit"`    // the highest limit that the node knew
 
-	coveredWrites int64 // the value of caller.writes that all checkpoints cover; not saved
+	// coveredWrites is how many writes the node had made before the oldest of these checkpoints. If it has
+	// made more (see caller.writes), the checkpoints do not prove those. The field is not saved.
+	coveredWrites int64
 }
 
 // describeStop returns the content for lastStopFile, given the current state of the shards. The
@@ -63,7 +67,8 @@ func (g *guard) describeStop(shards survey) *lastStop {
 	}
 	for _, s := range shards {
 		c := w.checkpoints[s.tag]
-		if c == nil || s.checkpoint != c.sent || !g.hasAccepted(s.server) {
+		hasLatest := c != nil && s.checkpoint == c.sent
+		if !hasLatest || !g.hasAccepted(s.server) {
 			return nil
 		}
 		stop.Checkpoints[s.tag] = s.checkpoint
@@ -81,7 +86,8 @@ func (g *guard) saveLastStop(dir string) {
 	if seen == nil || !g.isAlone.Load() {
 		return
 	}
-	if seen.coveredWrites != g.redis.writes.Load() {
+	hasWrittenSince := seen.coveredWrites != g.redis.writes.Load()
+	if hasWrittenSince {
 		g.log.Warn("redis did not confirm this node's last writes: if it restarts before the node does, clients get gap notices; stop the node before redis")
 		return
 	}

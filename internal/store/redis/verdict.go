@@ -11,7 +11,8 @@ import (
 )
 
 // The data of a changed server cannot show that it is complete. So each node looks for its own
-// latest writes (see witness), and tells the other nodes if it has found them:
+// latest writes (see witness). If it finds them, it confirms the server, in a Redis hash that the other
+// nodes read. A server that is not confirmed by all nodes after a few seconds is judged without them:
 //
 //	Evidence                                                        Verdict
 //	a node misses one of its writes                                 a loss
@@ -122,43 +123,44 @@ func (g *guard) judge(ctx context.Context, shards survey, e evidence) verdict {
 	return verdict{accepted: append(decided, waiting...), cause: cause}
 }
 
-// examine applies the first rule that fits the server of s. It counts the time for which the server
-// has awaited the other nodes.
+// examine applies the first rule that fits the server of s.
 func (g *guard) examine(ctx context.Context, s *shard, e evidence) finding {
 	m := s.server
-	wasChecked := g.hasAccepted(m) || e.stored.servers.has(m)
-	if wasChecked || g.isFirstServer(s, e.stored) {
+	switch {
+	case g.hasAccepted(m), e.stored.servers.has(m): // This or another node has checked it before.
 		return isSound
-	}
-	if m.isReplica {
+	case g.isFirstServer(s, e.stored):
+		return isSound
+	case m.isReplica:
 		return isNoMaster
+	case slices.Contains(g.clues.rebooted, m.id()): // It has the checkpoints of this node's last stop.
+		return isSound
+	case g.isAddedShard(ctx, m, e.stored): // It has replaced no server, so it had nothing to lose.
+		return isSound
+	}
+	return g.consultNodes(s, e.confirmed)
+}
+
+// consultNodes judges a master that has replaced another, by the confirmations of the nodes. It does not
+// block, but counts the time for which the master has awaited them.
+func (g *guard) consultNodes(s *shard, confirmed confirmations) finding {
+	// Nodes that have all just started would confirm any server, because they miss no write. So
+	// confirmations count only for a node that has watched the shard, that is, has used the former master.
+	m, hasWatched := s.server, g.witness.hasWatched(s)
+	if hasWatched && confirmed.byAll(m) {
+		return isSound
 	}
 
-	// The server has the checkpoints of this node's last stop.
-	if slices.Contains(g.clues.rebooted, m.id()) {
-		return isSound
-	}
-	// The server has replaced no other, so it had nothing to lose.
-	if g.isAddedShard(ctx, m, e.stored) {
-		return isSound
-	}
-	// Nodes that have all just started would confirm any server, because they miss no write.
-	hasWatched := g.witness.hasWatched(s)
-	if hasWatched && e.confirmed.byAll(m) {
-		return isSound
-	}
-
-	if g.clues.countWait(m) < waitFor(hasWatched) {
+	waited := g.clues.countWait(m)
+	switch {
+	case waited < waitFor(hasWatched):
 		return awaitsNodes
-	}
-	if !hasWatched {
+	case !hasWatched:
 		return hadNoWitness
+	case g.isMeantToKeepWrites(m): // Some node stays silent, so only the setup of Redis can decide.
+		return isSound
 	}
-	// Some node has stayed silent until the end of the wait, so only the setup of Redis can decide.
-	if !g.isMeantToKeepWrites(m) {
-		return hasSilentNode
-	}
-	return isSound
+	return hasSilentNode
 }
 
 // isFirstServer reports whether no other server is known to have held the data of s.
@@ -238,7 +240,7 @@ func (g *guard) confirm(ctx context.Context, shards survey) confirmations {
 	}
 	// While no master changes, the checkpoints of this node cover the writes of nodes that have
 	// left. Only then may the script forget those nodes.
-	isSteady := masters.isComplete() && slices.Equal(masters.servers(), g.redis.term.Load().servers)
+	isSteady := masters.isComplete() && slices.Equal(masters.servers(), g.ownTerm().servers)
 	name := g.keyspace.witnessesName()
 	reply, err := g.confirmPoll.run(func(digest string) (rueidis.RedisMessage, error) {
 		return g.redis.runUnchecked(ctx, confirmScript, name, g.witness.name, masters.servers().String(), formatBool(isSteady), digest).ToMessage()

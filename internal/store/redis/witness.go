@@ -18,8 +18,8 @@ import (
 //
 //	───── writes of all nodes ─────> checkpoint ───── appends of this node ─────> now
 //
-// The node writes a checkpoint in each shard at every health check. Its latest appends cover the time
-// since then, without any further write.
+// A checkpoint is a number that the node raises at every health check, in each shard (the data of one
+// master). The node's latest appends cover the time since then, without any further write.
 //
 // Each of these writes has a date: the result of dataTracker.highestID at the time of the write. A date
 // is a message ID, so that it can be compared with a recorded loss.
@@ -79,17 +79,18 @@ func (w *witness) findMissing(ctx context.Context, s *shard, isNew bool) (date i
 		return 0, nil
 	}
 	lacksCheckpoint := c.isLostBy(s, isNew)
-	isSuspect := lacksCheckpoint || isNew
-	if !isSuspect {
-		return 0, nil
+	if !lacksCheckpoint && !isNew {
+		return 0, nil // The server is unchanged, and its checkpoint shows no loss.
 	}
 
-	uncovered := w.appends.latest(s, c.durable-appendOverlap)
-	date, err = w.findMissingAppend(ctx, uncovered)
+	// The checkpoint stands for all earlier appends, so only the later ones need to be looked up.
+	checkpointDate := c.durable
+	later := w.appends.latest(s, checkpointDate-appendOverlap)
+	appendDate, err := w.findMissingAppend(ctx, later)
 	if lacksCheckpoint {
-		return max(date, c.durable), err
+		return max(appendDate, checkpointDate), err
 	}
-	return date, err
+	return appendDate, err
 }
 
 // findMissingAppend returns the date of the latest append that Redis lacks, or 0. It reads the
@@ -154,8 +155,9 @@ func (w *witness) raiseCheckpoints(ctx context.Context, shards survey) {
 		if c == nil {
 			continue
 		}
-		c.sent = max(c.sent+1, w.data.highestID(w.now()))
+		c.sent = max(c.sent+1, w.data.highestID(w.now())) // the current date, but always a higher one
 		c.writes = w.redis.writes.Load()
+		// The script refuses to raise a value below c.durable, because that would hide a loss.
 		args := []string{formatID(c.durable), formatID(c.sent), formatMillis(checkpointTTL)}
 		calls = append(calls, scriptCall{checkpointScript, []string{w.checkpointName(s.tag)}, args})
 		raised = append(raised, c)

@@ -13,12 +13,17 @@ const checkpointTTL = 7 * 24 * time.Hour
 //	sent ── a survey has found it ──> pending ── the replicas have it ──> durable
 //
 // The second line applies with Config.WaitReplicas.
+//
+// This type holds what the node expects. The methods compare that with a shard s from a survey, in which
+// s.checkpoint is the value that the server really has, or 0 if it has none.
 type checkpoint struct {
 	sent   int64 // the last value that the node has tried to write
 	writes int64 // the value of caller.writes before that attempt
 
-	pending       int64 // the value that waits for the replicas, or 0
-	pendingOffset int64 // the offset in the replication stream at which a replica has that value
+	pending int64 // the value that waits for the replicas, or 0
+	// pendingOffset is how many bytes the master had written to its replicas when the survey found the
+	// pending value. A replica that has acknowledged that many has the value.
+	pendingOffset int64
 
 	durable int64 // the last value that is as safe as an acknowledged message
 }
@@ -29,9 +34,9 @@ func (c *checkpoint) isLostBy(s *shard, isNew bool) bool {
 	if s.checkpoint >= c.durable {
 		return false
 	}
-	// The server may have changed. That includes any server that gets INFO outside a script (isDirect),
-	// because a proxy can answer with the same ID for a new server.
-	if isNew || s.server.isDirect {
+	// If scripts cannot call INFO (isDirect), a proxy may answer it, with the same ID for a new server.
+	mayHaveChanged := isNew || s.server.isDirect
+	if mayHaveChanged {
 		return true
 	}
 	// An unchanged server may merely have evicted the checkpoint. The dataTracker handles evictions.
@@ -56,7 +61,7 @@ func (c *checkpoint) rewindTo(s *shard, isNew bool) {
 // missing.
 func (c *checkpoint) followReplicas(s *shard, replicas int) {
 	if s.server.isCached {
-		return // Its offsets are outdated.
+		return // The state is from an earlier health check, so its offsets are outdated.
 	}
 	if c.pending > 0 && s.server.countReplicasAt(c.pendingOffset) >= replicas {
 		c.durable = c.pending

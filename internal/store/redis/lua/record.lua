@@ -3,7 +3,7 @@
 -- Message IDs are strings of 19 digits. They compare in the same order as the numbers, which Lua
 -- cannot represent exactly. Times are Unix milliseconds by the clock of the calling node. The local
 -- variables reads (the script must not write) and fenced (the owner and the previous message ID are
--- checked) are defined in script.go. term.go defines lostUpTo (any key may have lost messages up to
+-- checked) are defined in script.go. term_scripts.go defines lostUpTo (any key may have lost messages up to
 -- this ID) and firstEpoch (the epoch that began with that loss). Both are nil if there was no loss.
 --
 -- KEYS: the six Redis keys below, which are in one slot of a Redis Cluster.
