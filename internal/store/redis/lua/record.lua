@@ -3,8 +3,9 @@
 -- Message IDs are strings of 19 digits. They compare in the same order as the numbers, which Lua
 -- cannot represent exactly. Times are Unix milliseconds by the clock of the calling node. The local
 -- variables reads (the script must not write) and fenced (the owner and the previous message ID are
--- checked) are defined in script.go. term_scripts.go defines lostUpTo (any key may have lost messages up to
--- this ID) and firstEpoch (the epoch that began with that loss). Both are nil if there was no loss.
+-- checked) are defined in script.go. term_scripts.go defines lostUpTo (any key may have lost
+-- messages up to this ID) and firstEpoch (the epoch that began with that loss). Both are nil if
+-- there was no loss.
 --
 -- KEYS: the six Redis keys below, which are in one slot of a Redis Cluster.
 -- ARGV: now (the current time) and since (the message ID up to which a key without a record may
