@@ -91,25 +91,30 @@ func (w *keyBatch) requeue(pushes []*pendingPush) {
 	x.queue = slices.Concat(pushes, x.queue)
 }
 
-// failEntry fails the push p, for whose entry the store has returned err. It returns the cause of
-// the failure. firstErr is appendErrors.first. The caller holds the bucket's lock.
+// failEntry fails the push p, for whose entry the store has returned err, and returns the cause.
+// firstErr is appendErrors.first. The caller holds the bucket's lock.
+//
+// Suppose that a key has the entries A and B, and that the disk is full. The store returns that
+// error for A, but only store.ErrOrder for B, whose Prev names A. The cause is the full disk in
+// both cases.
 func (c *Channel) failEntry(p *pendingPush, err, firstErr error) (cause error) {
 	cause = p.causeOfFailure(err, firstErr)
 
-	isStreamAhead := errors.Is(err, store.ErrOrder) && p.push.After != 0
-	if isStreamAhead {
-		c.state |= needsSync
+	hasStreamChanged := errors.Is(err, store.ErrOrder) && p.push.After != 0
+	if hasStreamChanged {
+		c.state |= needsSync // The stream has a message that the channel may not have emitted.
 	}
 	if isUnknown(cause) {
 		c.markUnknown(p.id)
-		if c.state.has(relayed) {
-			c.state |= needsSync
-		}
+	}
+	if isUnknown(cause) && c.state.has(relayed) {
+		c.state |= needsSync // This holds back the feed, which could overtake the message in doubt.
 	}
 
-	// ErrSkipped promises that the message was not stored. Only the store's result for this very
-	// entry can rule that promise out.
-	if p.followsFailure() && !isUnknown(err) {
+	// After a failure, the later pushes of the same call report ErrSkipped. That promises that the
+	// message was not stored, so it must not hide an unknown outcome of this very entry.
+	isSkipped := p.followsFailure() && !isUnknown(err)
+	if isSkipped {
 		p.fail(message.ErrSkipped)
 	} else {
 		p.fail(cause)

@@ -103,8 +103,9 @@ func newClock(ctx context.Context, cfg Config, shared store.Shared, patterns *pa
 		if err := k.loadChosen(ctx, shared); err != nil {
 			return k, err
 		}
-		// In a new epoch, the store can refuse the delayed appends of the earlier process.
-		return k, k.leaveEpoch(ctx, 0)
+		// In a new epoch, the store can refuse the delayed appends of the earlier process. No other
+		// goroutine has k yet, so k.mu is not needed.
+		return k, k.beginEpoch(ctx, 0)
 	default:
 		return k, k.renewLimit(ctx, 0)
 	}
@@ -114,7 +115,7 @@ func newClock(ctx context.Context, cfg Config, shared store.Shared, patterns *pa
 func (k *idClock) hasOtherWriters() bool { return k.inCluster || k.isOverlapping() }
 
 // idAt returns the time "now" as an ID, moved between the bounds. It keeps a reserve below the
-// limit.
+// limit. If the bounds leave no room, the lower one wins, and nextID checks the limit.
 //
 // While the store fails, the limit cannot be raised, so the result stands still and falls behind
 // the clock. That is acceptable, because the order of IDs matters more than their time.
@@ -157,7 +158,11 @@ func (k *idClock) clusterUpperBound() int64 {
 	if k.inCluster {
 		ahead = clusterLimitAhead
 	}
-	return max(message.IDAt(k.now()), k.lowerBound.Load()) + 2*idsIn(ahead)
+
+	// No ID from a clock exceeds the limit of its process, which is about "ahead" above that clock.
+	// The same distance is added again as a margin.
+	present := max(message.IDAt(k.now()), k.lowerBound.Load())
+	return present + 2*idsIn(ahead)
 }
 
 // run does the clock's background work until ctx ends. It raises the limit on request, and then

@@ -99,21 +99,34 @@ func (k *idClock) renewWithTimeout(ctx context.Context) error {
 	return k.renewLimit(ctx, 0)
 }
 
+// A renewal is a request for a higher limit. On a single node whose clock shows 100 s, it needs
+// 105 s and saves 110 s, so that the requests of the next five seconds cause no write.
+type renewal struct {
+	needed int64 // nothing is saved if the present limit is at least this high
+	limit  int64 // the new limit otherwise
+}
+
 // renewLimit raises the limit above both id and the clock, unless it is far enough above them.
 func (k *idClock) renewLimit(ctx context.Context, id int64) error {
+	return k.raiseLimit(ctx, k.renewalFor(id))
+}
+
+// renewalFor returns the renewal that allows IDs up to id, and those of the near future.
+func (k *idClock) renewalFor(id int64) renewal {
 	now := message.IDAt(k.now())
 	used := max(k.lowerBound.Load(), id)
 	m := k.margins()
 	if !k.hasOtherWriters() {
 		highest := max(now, used)
-		return k.raiseLimit(ctx, highest+m.renewAt, highest+m.ahead)
+		return renewal{needed: highest + m.renewAt, limit: highest + m.ahead}
 	}
 
-	// The next epoch begins above this limit. If the whole margin were added to an ID that is ahead
-	// of the clock, each change of a key's owner would move all IDs further into the future.
-	needed := max(now+m.renewAt, used+maxLowerBoundOffset)
-	limit := max(now+m.ahead, used+idsIn(firstLimitMargin))
-	return k.raiseLimit(ctx, needed, limit)
+	// The next epoch begins above this limit. So an ID that is ahead of the clock gets only a few
+	// milliseconds of margin, or each change of a key's owner would move all IDs further ahead.
+	return renewal{
+		needed: max(now+m.renewAt, used+maxLowerBoundOffset),
+		limit:  max(now+m.ahead, used+idsIn(firstLimitMargin)),
+	}
 }
 
 // saveFirstClusterLimit saves the first limit of a node in a cluster. That limit is not ahead of
@@ -122,19 +135,19 @@ func (k *idClock) renewLimit(ctx context.Context, id int64) error {
 func (k *idClock) saveFirstClusterLimit(ctx context.Context) {
 	limit := max(k.lowerBound.Load(), message.IDAt(k.now()))
 	// If the limit cannot be saved now, the node saves a limit before it assigns an ID.
-	_ = k.raiseLimit(ctx, limit, limit)
+	_ = k.raiseLimit(ctx, renewal{needed: limit, limit: limit})
 }
 
-// raiseLimit saves the new limit, unless the present one already allows the ID "needed".
-func (k *idClock) raiseLimit(ctx context.Context, needed, limit int64) error {
+// raiseLimit saves r.limit, unless the present limit already allows r.needed.
+func (k *idClock) raiseLimit(ctx context.Context, r renewal) error {
 	if err := k.lock(ctx); err != nil {
 		return err
 	}
 	defer k.unlock()
-	if needed <= k.limit.Load() {
+	if r.needed <= k.limit.Load() {
 		return nil // another goroutine has raised the limit in the meantime
 	}
-	err := k.storeLimit(ctx, limit)
+	err := k.storeLimit(ctx, r.limit)
 	k.renewalFailed.Store(err != nil)
 	return err
 }

@@ -17,7 +17,7 @@ import (
 // limit.
 func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	if c.receivers() > 0 {
-		p.isForPatternsOnly = false
+		p.isForPatternsOnly = false // An earlier attempt without receivers may have set it.
 		if c.state.has(notClaimed) {
 			return errNotClaimed
 		}
@@ -27,20 +27,21 @@ func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pending
 	if err := k.assignWithoutSubscribers(b, p, now); err != nil {
 		return err
 	}
+	// A client may subscribe before p is emitted, and must not get it out of order.
 	p.isForPatternsOnly = p.id <= newest
 	return nil
 }
 
 // assignWithoutSubscribers assigns an ID to p, whose key has no subscribers.
-//
-// At the ID limit, p reuses the bucket's last ID. That is harmless if nobody receives the message,
-// so the result is errIDLimit only if the key matches a pattern.
 func (k *idClock) assignWithoutSubscribers(b *bucket, p *pendingPush, now time.Time) error {
 	id, isWithinLimit := k.nextID(now, b.lastID)
-	switch {
-	case isWithinLimit:
-		b.lastID = id
-	case k.patterns.matches(p.push.Key):
+	if isWithinLimit {
+		p.id, b.lastID = id, id
+		return nil
+	}
+
+	// No new ID is left. Reusing the last one is harmless, unless a pattern receives the message.
+	if k.patterns.matches(p.push.Key) {
 		return errIDLimit
 	}
 	p.id = b.lastID
@@ -57,7 +58,10 @@ func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendi
 	isFirstOfBatch := newest == c.newestID()
 	unknownID := c.lowestUnknownID()
 	if unknownID > 0 && isFirstOfBatch {
-		return k.assignBelow(unknownID, max(newest, k.lowerBound.Load(), k.storeCreated), p)
+		// Such an ID ignores the clock. It must still be above the IDs of earlier processes, and
+		// above those from which a resuming client gets a gap notice.
+		floor := max(newest, k.lowerBound.Load(), k.storeCreated)
+		return k.assignBelow(unknownID, floor, p)
 	}
 	return k.assignClaimed(b, c, newest, p, now)
 }

@@ -7,6 +7,7 @@ package channel
 // need them. In a cold channel, that is the ID after which the listeners began.
 func (c *Channel) cursor() int64 {
 	if c.state.has(loaded) {
+		// This is lastStored, unless a relay has moved its mark back to where its feed begins.
 		return min(c.lastStored, c.highWater)
 	}
 	return c.highWater
@@ -49,15 +50,21 @@ func (e *emitter) markLoaded(c *Channel, last int64) {
 // this node has not noticed, so that the subscribers of the cold channel c still need it. A node
 // cannot be sure that it is alone on a shared store, because the other instance of a deploy may
 // return from an outage at any moment.
-//
-// An ID that XADD has chosen says nothing about the time of its push. Such a message is taken to be
-// older than the subscriptions, because a cold channel has seen no push since they began. After a
-// loss, the store reports the ID of the loss as the last ID of older keys, and that is no message.
 func (h *Hub) mayBeUnnoticed(c *Channel, id int64) bool {
 	if h.shared == nil || c.receivers() == 0 || !c.lacks(id) {
 		return false
 	}
-	mayBeChosen := id <= h.table.locate(c).bucket.lastChosen || id > h.HighestID()
-	mayMarkLoss := id <= h.shared.Created()
-	return !mayBeChosen && !mayMarkLoss
+
+	// An ID that XADD has chosen says nothing about the time of its push (clock_chosen.go). Such a
+	// message counts as older than the subscriptions, because a cold channel has seen no push
+	// since.
+	mayBeChosenHere := id <= h.table.locate(c).bucket.lastChosen
+	isAheadOfAllClocks := id > h.HighestID()
+	if mayBeChosenHere || isAheadOfAllClocks {
+		return false
+	}
+
+	// After a loss, the store reports the ID of the loss as the last ID of older keys. That is no
+	// message.
+	return id > h.shared.Created()
 }

@@ -42,11 +42,13 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.isRemote(key) {
 		h.relays.becomeRelay(at.channel)
 	}
+	// The bucket was unlocked during the read. A channel that has learned its last ID since then,
+	// or is about to, has newer knowledge than info.
 	hasLearnedMeanwhile := at.channel.state.hasAny(positioned | loaded)
 	willReadItself := at.channel.state.hasAny(needsSync | scheduled)
 	if !hasLearnedMeanwhile && !willReadItself {
 		h.relays.setLastStored(h, at.channel, info.Last)
-		if load.isOutdated {
+		if load.isOutdated { // A message may have been stored after info.Last.
 			h.loader.requestSync(at.channel)
 		}
 	}
@@ -95,17 +97,19 @@ func (b *bucket) endLoad(key string) {
 	}
 }
 
-// setLastStored records the argument "last" in c as the key's last stored ID. If the channel's
-// listeners have not yet received all messages up to that ID, it instead schedules a read of those
-// messages from the store. The caller holds the bucket's lock, and must wake the loaders.
+// setLastStored makes "last" the last stored ID of the cold channel c. But if the listeners began
+// below that ID, they need the messages in between, so a loader reads those instead. The caller
+// holds the bucket's lock, and must wake the loaders.
 func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
-	switch {
-	case c.state.has(relayed):
-		r.setPosition(h, c, last)
-	case c.listeners() > 0 && last > c.highWater:
+	listenersLackMessages := c.listeners() > 0 && last > c.highWater
+
+	if c.state.has(relayed) {
+		r.setPosition(h, c, last) // This requests the read for a relay.
+	} else if listenersLackMessages {
 		h.loader.requestSync(c)
 	}
-	if !c.state.has(needsSync) {
+
+	if !listenersLackMessages {
 		h.emitter.markLoaded(c, last)
 	}
 }

@@ -23,11 +23,15 @@ import (
 // differences.
 const recordLifetime = 29 * 24 * time.Hour
 
-// A keyRecord is what a read has shown of the store's record of a key.
+// A keyRecord is what a read has shown of the store's record of a key. For example, if the
+// channel's last stored ID is 20:
+//
+//	The store                                    | last | since | The record is
+//	has 20, and then 24 with Prev 20             | 20   | 0     | intact
+//	has evicted the key at 40                    | 0    | 40    | lost
+//	has evicted it at 40, and has 48 with Prev 0 | 0    | 40    | lost
 type keyRecord struct {
-	// last is the newest stored ID that precedes the messages that are new to the channel. If
-	// nothing is lost, it is at least the channel's last stored ID.
-	last  int64
+	last  int64 // Prev of the first message that is new to the channel, or else the key's last ID
 	since int64 // the record is complete after this ID
 }
 
@@ -39,8 +43,8 @@ func (r *reader) recordOf(ctx context.Context, info store.Info, found []message.
 		last = found[0].Prev
 	}
 
-	// If a record has vanished or begun anew, the store may have had a loss that it has not
-	// noticed, so that info.Since is too low.
+	// A key that had messages should not look new. If it does, the store may have had a loss that
+	// it has not noticed, so that info.Since is too low. lastLoss makes it check.
 	isRecordNew := info.Last == 0 || beginsChain(found)
 	if hadMessages && isRecordNew {
 		return keyRecord{last: last, since: max(info.Since, r.lastLoss(ctx))}

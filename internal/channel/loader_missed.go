@@ -2,21 +2,20 @@ package channel
 
 import "context"
 
-// readMissed is the lighter form of loader.sync that follows an append. It suits a channel that
-// knew the key's last stored ID before that append, and it does not merge a feed with what it
-// reads.
-
 // readMissed emits the key's stored messages above the ID "from". Either another node has appended
 // them, or this node did and got no confirmation. If some no longer exist, the subscribers are
 // disconnected. For isConclusive, see isReadConclusive.
+//
+// It is the lighter form of loader.sync that follows an append. It suits a channel that knew the
+// key's last stored ID before that append, and it does not merge a feed with what it reads.
 func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64, isConclusive bool) error {
 	// After an unknown outcome, the messages are taken to be this node's own.
 	at.bucket.mu.Lock()
 	isOwnAppend := at.channel.state.has(outcomeUnknown)
 	at.bucket.mu.Unlock()
 
-	readTo := from   // the ID of the last message that was read
-	reported := from // the last ID that the store reported in the previous round
+	readTo := from    // the ID of the last message that was read
+	lookedFor := from // the highest last ID that has caused another round
 	for {
 		var err error
 		if readTo, err = l.emitPages(ctx, h, at, readTo, isOwnAppend); err != nil {
@@ -27,10 +26,10 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 			return err
 		}
 
-		// A higher last ID may belong to a message that was stored just after the last page was
-		// read. If another round does not find that message either, it no longer exists.
-		if info.Last > max(readTo, reported) {
-			reported = info.Last
+		// Suppose that the pages end at 20, but the last ID is 24. That message was either stored
+		// just after the last page was read, or no longer exists. One more round tells which.
+		if info.Last > readTo && info.Last > lookedFor {
+			lookedFor = info.Last
 			continue
 		}
 
@@ -60,6 +59,7 @@ func (l *loader) finishReadMissed(h *Hub, at location, record keyRecord, isConcl
 	defer at.bucket.mu.Unlock()
 
 	c := at.channel
+	// The message in doubt may have been stored, and then lost unread with the record.
 	if c.state.has(outcomeUnknown) && l.isRecordLost(h, c, record) {
 		touched = h.emitter.disconnectForGap(c)
 	}

@@ -47,17 +47,19 @@ func (h *Hub) BacklogWithBounds(ctx context.Context, key string, id int64) ([]me
 // snapshot must have been taken before the store was read. Otherwise the position could include a
 // new message that the read has not seen.
 func (h *Hub) keyBounds(before snapshot, last, since int64) message.KeyBounds {
-	b := message.KeyBounds{Last: last, Since: since}
+	newest := last
 	if before.state.has(loaded) {
-		b.Last = max(last, before.lastStored)
+		newest = max(last, before.lastStored) // The store may have lost that message.
 	}
 
-	b.Position = b.Last
-	if last == 0 {
-		// All nodes accept this position, whereas only this node knows the snapshot.
-		b.Position = max(b.Last, h.positionAtStartOfRecord(since))
+	// Without a record, a node that has never seen the key reports a gap for a position between 0
+	// and "since", even for "newest". So the position moves up to "since", if that is usable.
+	position := newest
+	hasNoRecord := last == 0
+	if hasNoRecord {
+		position = max(newest, h.positionAtStartOfRecord(since))
 	}
-	return b
+	return message.KeyBounds{Last: newest, Since: since, Position: position}
 }
 
 // MayHaveLost reports whether the store may have lost messages of a key after the given ID, in a

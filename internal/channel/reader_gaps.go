@@ -39,14 +39,18 @@ func (r *reader) findGaps(ctx context.Context, req resumeRequest, b readBounds, 
 
 // mayHaveLost reports whether the store may have lost messages above the ID "after", although no
 // Prev shows that. "found" has the first messages above that ID. b.Position is not used.
+//
+// Suppose that the store has lost its data at the ID 40, so that b.Since is 40. A client that
+// resumes after 20 may have missed a message 24, of which no trace is left.
 func (r *reader) mayHaveLost(ctx context.Context, b message.KeyBounds, after int64, found []message.Message) bool {
 	// The ID 0 asks for whatever the store has.
 	if after <= 0 {
 		return false
 	}
 
-	// The store cannot vouch for the time before its record, unless the client has the last message.
-	if after < b.Since && after != b.Last {
+	// The record is incomplete below b.Since. But nothing follows the key's last message.
+	hasLastMessage := after == b.Last
+	if after < b.Since && !hasLastMessage {
 		return true
 	}
 

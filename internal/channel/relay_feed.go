@@ -43,12 +43,13 @@ func (c *Channel) mayLackBeforeFeed(upTo int64) bool {
 	if !c.state.has(positioned) && c.listeners() == 0 {
 		return false
 	}
-	// A feed normally begins at the high-water mark itself, which says nothing about the store.
+	// The relay has emitted exactly as far as the owner. c.lacks must not be asked, because the
+	// mark may be the ID of an unstored message, and thus above the cursor.
 	if upTo == c.highWater {
 		return false
 	}
 
-	// Blocking reads may be anywhere below the cursor of a cold channel.
+	// A blocking read starts at an ID of its own, which may be below the cursor of a cold channel.
 	readsMayLack := c.hasBlockingReads() && c.lastStored < upTo
 	return c.lacks(upTo) || readsMayLack
 }
@@ -59,13 +60,14 @@ func (c *Channel) mayLackBeforeFeed(upTo int64) bool {
 //
 // The first matching row applies:
 //
-//	The key's channel                      | Result
-//	does not exist                         | m is dropped
-//	is no relay (see StartRelay)           | m is read from the store, if subscribers need it
-//	has not been told where the feed began | m is dropped
-//	is waiting for the store               | m is held back
-//	may lack a stored message before m     | m is held back, and the store is read
-//	is up to date                          | m is emitted
+//	The key's channel                          | Result
+//	does not exist                             | m is dropped
+//	is no relay (see StartRelay)               | m is read from the store, if subscribers need it
+//	has not been told where the feed began     | m is dropped
+//	is waiting for the store                   | m is held back
+//	lacks the stored message before m          | m is held back, and the store is read
+//	sees a loss at the start of a new feed     | m is held back, and the store is read
+//	is up to date                              | m is emitted
 func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	at := h.table.lock(m.Key)
 	defer at.bucket.mu.Unlock()
@@ -93,7 +95,8 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		// m.Prev is the last ID that the owner found in the store. If the channel knows a higher
 		// one, the store has lost messages, for example by eviction. This node's subscribers may
 		// have missed some of them.
-		if c.state.has(loaded) && m.Prev < c.lastStored {
+		hasStoreGoneBack := c.state.has(loaded) && m.Prev < c.lastStored
+		if hasStoreGoneBack {
 			return h.holdUntilSynced(c, m)
 		}
 	}
