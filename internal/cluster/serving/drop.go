@@ -2,9 +2,21 @@ package serving
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
+
+// A process whose record stands still is silent. It has either ended, or lost the store. In the second
+// case it keeps serving as long as a majority extends its lease (outage.go), and its record must stay
+// until that is over. So this process first collects the same votes, and drops the record only if
+// they leave no room for such a majority.
+//
+// For example, n1 finds n2 silent. If n3 says that it keeps the record, n2 and n3 are a majority, and
+// n1 waits. If n3 would drop it too, n2 is alone, and n1 drops the record.
+//
+// A record is inherited if it has been silent ever since this process started. Its process has most
+// likely crashed, so it gets less benefit of the doubt.
 
 // watch reads the records, and drops those whose leases must have ended.
 func (l *Lease) watch(ctx context.Context) error {
@@ -35,7 +47,6 @@ func (l *Lease) dropUnlessExtended(ctx context.Context, id string, silent entry)
 const maxMinorityWait = 10 * time.Minute
 
 // mayBeExtended reports whether a silent process may still have the majority that extends its lease.
-// It asks that process, too, which ends the lease if the question arrives.
 func (l *Lease) mayBeExtended(ctx context.Context, id string, silent entry) bool {
 	// It has promised not to extend its lease.
 	if silent.Yields {
@@ -49,41 +60,53 @@ func (l *Lease) mayBeExtended(ctx context.Context, id string, silent entry) bool
 	if silent.silence > silent.Timeout+maxMinorityWait {
 		return false
 	}
-	// It was already silent when this process started, and nobody can say that it has not crashed.
+	// It has most likely crashed, and without a cluster nobody can say otherwise.
 	if silent.isInherited && l.cfg.Ask == nil {
 		return false
 	}
 
-	return mayHaveMajority(silent, l.collectVotes(ctx, l.others.all(), id))
+	// The silent process is asked too. If the question reaches it, it gives up its lease.
+	votes := l.collectVotes(ctx, l.others.all(), id)
+	return !hasGivenUp(silent, votes) && mayHaveMajority(silent, votes)
+}
+
+// hasGivenUp reports whether the silent process's own vote shows that it serves no more.
+func hasGivenUp(silent entry, votes []vote) bool {
+	return slices.ContainsFunc(votes, func(v vote) bool {
+		isOwnVote := v.process.Instance == silent.Process.Instance
+		return isOwnVote && (v.verdict == drops || countsAsDead(v, silent))
+	})
+}
+
+// countsAsDead reports whether the voting process is assumed to have ended. A refused connection may
+// also be the work of a firewall, so it is trusted only in a vote on an inherited record.
+func countsAsDead(v vote, silent entry) bool {
+	return v.verdict == refusesConnection && silent.isInherited
 }
 
 // mayHaveMajority reports whether the votes leave room for a majority that extends the lease of a
-// silent process. In doubt, a process counts as a supporter.
+// silent process. In doubt, a process counts as a supporter. That includes the silent one itself.
 func mayHaveMajority(silent entry, votes []vote) bool {
-	supporters, opponents := 0, 1 // This process wants to drop the record.
+	supporters := countUnknownVoters(silent, len(votes))
+	opponents := 1 // This process wants to drop the record.
 	for _, v := range votes {
-		// A refused connection may be the work of a firewall. It counts as the end of a process only if
-		// the silent one has never been seen running, and so has most likely crashed.
-		isDead := v.verdict == refusesConnection && silent.isInherited
-
-		isFromSilent := v.process.Instance == silent.Process.Instance
-		hasEndedItsLease := v.verdict == drops || isDead
-		if isFromSilent && hasEndedItsLease {
-			return false
-		}
-
-		if v.verdict == drops {
+		switch {
+		case v.verdict == drops:
 			opponents++
-		} else if !isDead {
+		case countsAsDead(v, silent): // It is on neither side.
+		default:
 			supporters++
 		}
 	}
-
-	// The silent process may ask processes that this one does not know, or the other way round. The
-	// two numbers of processes then differ, and each process of the difference is a case of doubt.
-	if !silent.isInherited {
-		knownToOnlyOne := max(silent.Peers, len(votes)) - min(silent.Peers, len(votes))
-		supporters += knownToOnlyOne
-	}
 	return supporters > opponents
+}
+
+// countUnknownVoters returns how many processes are known only to the silent process or only to this
+// one, which has asked the given number. For example, if the silent process asks four others and
+// this one has asked two, two more may support it.
+func countUnknownVoters(silent entry, asked int) int {
+	if silent.isInherited {
+		return 0 // The record may be as old as recordLifetime, and its number long outdated.
+	}
+	return max(silent.Peers, asked) - min(silent.Peers, asked)
 }

@@ -22,9 +22,12 @@ func (r *reads) isFirst() bool { return r.goodBegan.IsZero() }
 // canShareLast reports whether a caller that has waited for r.mu since the given time can use the
 // result of the last read.
 func (r *reads) canShareLast(called time.Time) bool {
-	isNewEnough := r.lastBegan.After(called)
-	hasFailedMeanwhile := r.lastErr != nil && r.failedAt.After(called)
-	return isNewEnough || hasFailedMeanwhile
+	// A read that began after the call has seen everything that a read of the caller must see.
+	if r.lastBegan.After(called) {
+		return true
+	}
+	// A failure during the wait is shared too, so that the caller does not wait for a second timeout.
+	return r.lastErr != nil && r.failedAt.After(called)
 }
 
 // Refresh reads the records of the other processes. The end of ctx does not cancel the read, because
@@ -71,18 +74,10 @@ func (l *Lease) readRecords(ctx context.Context) error {
 	}
 	records := parseRecords(list.Leases)
 
-	// A process may have started between FindRunning and the first read.
-	if l.reads.isFirst() && l.search.hasRead() {
-		l.noteRunning(records)
-	}
+	l.noteLateStarter(records)
+	l.endIfDropped(ownID, records[ownID])
 
-	// If the own record has ended, another process has dropped it and no longer counts on this one.
-	// The exception is a record that this process has ended during the read, which changes the ID.
-	isStillOwn := ownID == l.own.currentID()
-	if records[ownID].Ended && isStillOwn {
-		l.term.endNow()
-	}
-
+	// From here on, only the records of other processes are of interest.
 	maps.DeleteFunc(records, func(_ string, r record) bool { return r.Process.Instance == l.cfg.Self.Instance })
 	if err := l.dropLeftOvers(ctx, records); err != nil {
 		return err
@@ -94,6 +89,26 @@ func (l *Lease) readRecords(ctx context.Context) error {
 		l.cfg.OnCount(len(l.others.all()) + 1)
 	}
 	return nil
+}
+
+// noteLateStarter begins an overlap if another process has written its record in the gap between this
+// one's search for running processes (start.go) and its first read. Later reads need no such check,
+// because they are compared with the read before.
+func (l *Lease) noteLateStarter(records map[string]record) {
+	if l.reads.isFirst() && l.search.hasRead() {
+		l.noteRunning(records)
+	}
+}
+
+// endIfDropped ends the lease if another process has dropped this one's record, and so no longer
+// counts on it. The record had the given ID when the read began.
+func (l *Lease) endIfDropped(id string, own record) {
+	if id != l.own.currentID() {
+		return // This process has ended that record itself during the read, and has a new one.
+	}
+	if own.Ended {
+		l.term.endNow()
+	}
 }
 
 // dropLeftOvers drops the records that are left over, and deletes them from the map.
@@ -117,7 +132,7 @@ func (l *Lease) isLeftOver(id string, r record) bool {
 	}
 
 	// This process has just started with the same machine and sockets as the process of r. That one
-	// must therefore have crashed, unless FindRunning has seen it write.
+	// must therefore have crashed, unless it was seen to write during the start.
 	isReplaced := l.reads.isFirst() && r.Place == l.cfg.Place && id != l.search.runningID
 	// The record had already ended, so the store has returned to an older state.
 	isRestored := l.others.hasEnded(id, r)

@@ -28,30 +28,38 @@ func (s *search) hasRead() bool { return s.first != nil }
 func (l *Lease) FindRunning(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
+	if err := l.watchForWrite(ctx); err != nil {
+		// Another process cannot be ruled out, so AwaitNotice has to wait for it.
+		l.others.overlap.notePredecessor()
+	}
+}
 
+// watchForWrite reads the records, and then reads them again until one has changed or the time is up.
+// It returns an error only if a read fails.
+func (l *Lease) watchForWrite(ctx context.Context) error {
 	deadline := time.Now().Add(l.interval * 3 / 2) // A running process writes within this time.
-	for {
+
+	list, err := l.cfg.Store.ListLeases(ctx)
+	if err != nil {
+		return err
+	}
+	l.search.first = parseRecords(list.Leases)
+	maps.DeleteFunc(l.search.first, func(_ string, r record) bool { return r.Ended })
+	if len(l.search.first) == 0 {
+		return nil
+	}
+
+	for !l.IsOverlapping() && !time.Now().After(deadline) {
+		if sleep.For(ctx, l.pollInterval()) != nil {
+			break
+		}
 		list, err := l.cfg.Store.ListLeases(ctx)
 		if err != nil {
-			// Another process cannot be ruled out, so AwaitNotice has to wait for it.
-			l.others.overlap.notePredecessor()
-			return
+			return err
 		}
-		records := parseRecords(list.Leases)
-		if !l.search.hasRead() {
-			maps.DeleteFunc(records, func(_ string, r record) bool { return r.Ended })
-			l.search.first = records
-		}
-		l.noteRunning(records)
-
-		isDecided := l.IsOverlapping() || len(l.search.first) == 0 || time.Now().After(deadline)
-		if isDecided {
-			return
-		}
-		if sleep.For(ctx, l.pollInterval()) != nil {
-			return
-		}
+		l.noteRunning(parseRecords(list.Leases))
 	}
+	return nil
 }
 
 // pollInterval returns the pause between two reads while a starting process waits for the others.
@@ -80,7 +88,8 @@ func (l *Lease) AwaitNotice(ctx context.Context) bool {
 			listed := l.others.snapshot()
 			noticed.update(listed)
 			if mustWait := slices.ContainsFunc(listed, noticed.isUnaware); !mustWait {
-				// A process whose record has been dropped is not waited for, but may still be running.
+				// All processes that are listed now have noticed. But one may have been dropped
+				// from the list before it noticed, and may still be running.
 				return noticed.isComplete()
 			}
 		}

@@ -25,13 +25,17 @@ type ending struct {
 	at      time.Time // when the end was last seen
 }
 
-// entry is the last record of another process, and what this process has observed about it.
+// entry is the last record of another process, and what this process has observed about it. Each
+// write of that process replaces the entry. Without a write, its silence grows:
+//
+//	0 ──── active ──── Timeout/2 ──── inactive ──── Timeout ──── its lease must have ended
+//
+// A failure of the store resets the silence to 0, because it may have kept the process from writing.
 type entry struct {
 	record
 	// silence is how long the counter has been seen to stand still while the store answered.
 	silence time.Duration
-	// wasInactive means that isActive has returned false since the counter last changed. An outage
-	// of the store resets the field silence, but not this field.
+	// wasInactive means that the silence has reached Timeout/2, even if it was reset afterwards.
 	wasInactive bool
 	// isInherited means that the record has not changed since this process first read the store.
 	isInherited bool
@@ -49,22 +53,32 @@ func (w *watchlist) update(records map[string]record, lastRead time.Time) (writt
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	isFirstRead := lastRead.IsZero()
-	for id, r := range records {
-		isNew := w.isNewLocked(id, r)
-		if r.Ended {
-			w.endLocked(id, r)
-		} else if isNew {
-			w.entries[id] = &entry{record: r, isInherited: isFirstRead, writtenAfter: lastRead}
+	// The first read does not show when the records were written, so it finds no writes.
+	if lastRead.IsZero() {
+		for id, r := range records {
+			w.putLocked(id, entry{record: r, isInherited: true})
 		}
+		return nil
+	}
 
-		// The first read does not show when a record was written.
-		if isNew && !isFirstRead {
+	for id, r := range records {
+		if w.isNewLocked(id, r) {
 			w.overlap.noteWrite()
 			written = append(written, r)
 		}
+		w.putLocked(id, entry{record: r, writtenAfter: lastRead})
 	}
 	return written
+}
+
+// putLocked applies a record that was just read. If the record has not changed, its former entry
+// stays, so that the silence keeps growing.
+func (w *watchlist) putLocked(id string, e entry) {
+	if e.Ended {
+		w.endLocked(id, e.record)
+	} else if w.isNewLocked(id, e.record) {
+		w.entries[id] = &e
+	}
 }
 
 // isNewLocked reports whether r shows a renewal or an end that is not known yet.
