@@ -45,17 +45,31 @@ func (s *session) detectLoss(list store.LeaseList) {
 		s.reporter.MarkDataLost(now)
 	}
 
-	hasLostLease := !s.renewed.IsZero() && !s.hasLease(list)
+	hasLostLease := s.expectsLease() && !s.hasLease(list)
 	if !hasLostLease {
 		return
 	}
 	s.r.cfg.Log.Info("the lease of this process in the store has expired or was lost; requesting a new lease")
-	s.renewed = time.Time{}
+	s.forgetLease()
 	s.reporter.MarkDataLost(now)
 	if s.isStandby {
 		// The wait is shorter than the session timeout for which the known nodes are still reported.
-		s.yieldUntil = now.Add(s.r.cfg.Timeout * 2 / 3)
+		s.yieldUntil = now.Add(s.r.cfg.Timeout * 2 / 3) // see mustYield
 	}
+}
+
+// expectsLease reports whether this process has written a lease, and knows nothing of its end.
+func (s *session) expectsLease() bool { return !s.renewed.IsZero() }
+
+// forgetLease makes expectsLease return false, and the next renewal due immediately.
+func (s *session) forgetLease() { s.renewed = time.Time{} }
+
+// mustYield reports whether this process is a standby that must not begin a lease yet.
+//
+// For example, a serves and b stands by under the same name, and the store loses both leases. If b
+// registered again first, the two would swap roles. So b waits for a, but at most until yieldUntil.
+func (s *session) mustYield(list store.LeaseList, now time.Time) bool {
+	return now.Before(s.yieldUntil) && !s.isNameServed(list)
 }
 
 // correctLease begins or renews the lease of this process. If none is requested, it ends the lease
@@ -65,7 +79,7 @@ func (s *session) correctLease(ctx context.Context, list store.LeaseList, reques
 		if !s.hasLease(list) {
 			return nil
 		}
-		s.renewed = time.Time{}
+		s.forgetLease()
 		return s.endLease(ctx, s.r.id)
 	}
 
@@ -74,8 +88,7 @@ func (s *session) correctLease(ctx context.Context, list store.LeaseList, reques
 	if isFresh := now.Sub(s.renewed) < cfg.Timeout/8; isFresh {
 		return nil
 	}
-	// A standby lets the serving process register first.
-	if now.Before(s.yieldUntil) && !s.isNameServed(list) {
+	if s.mustYield(list, now) {
 		return nil
 	}
 
@@ -109,7 +122,7 @@ func (s *session) hasLease(list store.LeaseList) bool {
 
 // close ends the lease if the store is reachable.
 func (s *session) close() {
-	if s.renewed.IsZero() {
+	if !s.expectsLease() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)

@@ -21,7 +21,7 @@ func TestOlderSecretWins(t *testing.T) {
 		{own: older, inStore: older, used: older},
 		{own: newer, inStore: older, used: older},
 	} {
-		s := &secrets{stored: row.own, current: row.own}
+		s := &secrets{adopted: row.own, current: row.own}
 		if got := s.isMissingFrom(store.LeaseList{Secret: row.inStore}); got != row.isMissing {
 			t.Errorf("%+v: isMissingFrom() = %t", row, got)
 		}

@@ -17,19 +17,26 @@ const minSecret = 16
 
 var errShortSecret = errors.New("the cluster's secret in the store is too short: delete it, or set cluster.secret")
 
-// secrets decides which secrets this node accepts on its links to other nodes. The package comment
-// has the rules. The comparisons need not take constant time, because secrets are compared only
-// with values from the store, never with input from a peer.
+// secrets decides which secrets this node accepts on its links to other nodes. It accepts up to two,
+// so that links stay up while the nodes change their secret one after the other. For example:
+//
+//	Event                         | configured | adopted | current | previous
+//	the node finds A in the store | -          | A       | A       | -
+//	a reload sets the secret B    | B          | -       | B       | A
+//	a reload removes B again      | -          | -       | B       | -
+//	the node finds A in the store | -          | A       | A       | B
+//
+// The comparisons need not take constant time, because secrets are compared only with values from
+// the store, never with input from a peer.
 type secrets struct {
 	onChange func(secret, old []byte) // called with mu held, so that the calls stay in order
 
-	mu                        sync.Mutex
-	configured, configuredOld string // the settings cluster.secret and cluster.old_secret
-	stored                    string // the secret adopted from the store; "" if none is in use
-	current                   string // the secret in use: the configured or the stored one
-	// previous is the secret that was in use before. It is still accepted, so that links stay up
-	// while the nodes change their secret one after the other.
-	previous string
+	mu            sync.Mutex
+	configured    string // the setting cluster.secret
+	configuredOld string // the setting cluster.old_secret; if set, it is accepted instead of previous
+	adopted       string // the secret that this node has taken from the store, which may lose it
+	current       string // the secret in use
+	previous      string // the secret that was in use before, and is still accepted
 }
 
 // newSecret returns a random secret that sorts after all secrets that were created earlier, because
@@ -55,10 +62,10 @@ func (s *secrets) offerFor(inStore string, now time.Time) string {
 	switch {
 	case s.configured != "":
 		return ""
-	case inStore == "" && s.stored == "":
+	case inStore == "" && s.adopted == "":
 		return newSecret(now)
 	case s.winsOver(inStore):
-		return s.stored
+		return s.adopted
 	}
 	return ""
 }
@@ -66,10 +73,10 @@ func (s *secrets) offerFor(inStore string, now time.Time) string {
 // winsOver reports whether this node has adopted a secret that must replace the one in the store.
 // The caller must hold s.mu.
 func (s *secrets) winsOver(inStore string) bool {
-	if s.stored == "" {
+	if s.adopted == "" {
 		return false
 	}
-	return inStore == "" || isOlder(s.stored, inStore)
+	return inStore == "" || isOlder(s.adopted, inStore)
 }
 
 // isMissingFrom reports whether the store has lost the secret that this node has adopted.
@@ -85,7 +92,7 @@ func (s *secrets) adopt(inStore string, log *slog.Logger) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	isNew := inStore != "" && inStore != s.stored
+	isNew := inStore != "" && inStore != s.adopted
 	if s.configured != "" || !isNew || s.winsOver(inStore) {
 		return nil
 	}
@@ -93,11 +100,11 @@ func (s *secrets) adopt(inStore string, log *slog.Logger) error {
 		return errShortSecret
 	}
 
-	if s.stored != "" {
+	if s.adopted != "" {
 		log.Info("another node has written an older secret of the cluster to the store: this node uses it")
 	}
 	s.previous = s.current
-	s.stored, s.current = inStore, inStore
+	s.adopted, s.current = inStore, inStore
 	s.notify()
 	return nil
 }
@@ -108,11 +115,12 @@ func (s *secrets) configure(secret, old string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.configured, s.configuredOld = secret, old
-	s.previous = "" // A former secret is accepted only until the next reload.
-	if secret != "" {
-		s.previous = s.stored // The other nodes may still use the store's secret.
+	if secret == "" {
+		s.previous = "" // A former secret is accepted only until the next reload.
+	} else {
+		s.previous = s.adopted // The other nodes may still use the store's secret.
 		s.current = secret
-		s.stored = ""
+		s.adopted = ""
 	}
 	s.notify()
 }

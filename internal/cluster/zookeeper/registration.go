@@ -27,7 +27,13 @@ const (
 	withheld            // the znode is removed, and a caller that requests it keeps waiting
 )
 
-// applyRegistration creates or removes this process's znode, as the registration c requests.
+// applyRegistration creates or removes this process's znode, as the registration c requests. It reads
+// the znodes and corrects them, until a read shows that nothing is left to do.
+//
+//	Request | Permission | The znode | The waiting caller
+//	Add     | allowed    | exists    | returns
+//	Add     | withheld   | is absent | keeps waiting
+//	Remove  | any        | is absent | returns
 func (s *session) applyRegistration(c *registration, p permission) error {
 	for {
 		if changed, err := s.stepRegistration(c, p); err != nil || !changed {
@@ -52,15 +58,16 @@ func (s *session) stepRegistration(c *registration, p permission) (changed bool,
 		return false, err
 	}
 
-	switch {
-	case request.Action == registry.Remove:
-		changed, err = s.removeOwnChildren(d, own)
-	case p == withheld:
-		return s.removeOwnChildren(d, own) // The request to add the znode stays unapplied.
-	default:
-		changed, err = s.ensureOneChild(d, own, request.Record)
+	if request.Action == registry.Add && p == withheld {
+		return s.removeOwnChildren(d, own)
 	}
-	if err == nil && !changed {
+
+	if request.Action == registry.Add {
+		changed, err = s.ensureOneChild(d, own, request.Record)
+	} else {
+		changed, err = s.removeOwnChildren(d, own)
+	}
+	if err == nil && !changed { // The znodes that were read are as requested.
 		c.MarkApplied(request)
 	}
 	return changed, err
@@ -71,17 +78,17 @@ func (s *session) stepRegistration(c *registration, p permission) (changed bool,
 // lost. A child from an earlier session of this process is not removed: it keeps the node
 // registered until that session expires.
 func (s *session) ensureOneChild(d *dir, own []string, data []byte) (changed bool, err error) {
-	var live []string
+	var ofThisSession []string
 	for _, child := range own {
 		if d.data[child].owner == s.conn.SessionID() {
-			live = append(live, child)
+			ofThisSession = append(ofThisSession, child)
 		}
 	}
 	switch {
-	case len(live) == 0:
+	case len(ofThisSession) == 0:
 		return true, s.create(d, data)
-	case len(live) > 1:
-		return true, s.remove(d, live[1:])
+	case len(ofThisSession) > 1:
+		return true, s.remove(d, ofThisSession[1:])
 	}
 	return false, nil
 }

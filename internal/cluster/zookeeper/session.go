@@ -25,6 +25,9 @@ const (
 	shutdownTimeout = time.Second
 )
 
+// noDeadline, as the delay until the next round, means that the round waits for an event.
+const noDeadline time.Duration = 0
+
 // session holds a ZooKeeper client and the data read through it. The client's ZooKeeper session may
 // expire and be replaced.
 type session struct {
@@ -117,18 +120,18 @@ func (s *session) run(ctx context.Context, reporter *registry.Reporter) {
 			sleep.For(ctx, debounceDelay)
 		case <-nextRound.C:
 		}
-		if wait := s.reconcile(reporter); wait > 0 {
+		if wait := s.reconcile(reporter); wait != noDeadline {
 			nextRound.Reset(wait)
 		}
 	}
 }
 
 // reconcile reads the changes, corrects this process's registration, and reports the nodes. It
-// returns the delay until the next round, or 0 to wait for an event.
+// returns the delay until the next round, or noDeadline.
 func (s *session) reconcile(reporter *registry.Reporter) time.Duration {
 	if s.conn.State() != zk.StateHasSession {
 		reporter.MarkDown(time.Now())
-		return 0
+		return noDeadline
 	}
 	reporter.GracePeriod = s.r.timeout.Get()
 	reporter.MarkUp(time.Now())
@@ -148,31 +151,30 @@ func (s *session) reconcile(reporter *registry.Reporter) time.Duration {
 }
 
 // registerAndReport corrects this process's registrations and reports the nodes. It returns the delay
-// until the next round, or 0 to wait for an event.
+// until the next round, or noDeadline.
 //
-// A process that does not serve under its node's name owns no keys, and cannot store messages. So its
-// registration for MessageRPC is removed before that of the node, and is added only after the nodes
-// have been reported to the cluster.
+// The process has up to two znodes: one as a node, and one as a server of MessageRPC. It can store
+// messages only while it serves under its node's name, so the second must lie within the first:
+//
+//	node:        added ── reported as serving ──────────────────────── removed
+//	MessageRPC:                                added ──────── removed
 func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Duration, err error) {
+	// A process that stands by or leaves first stops offering MessageRPC.
 	if keepsServing := s.serves && s.r.node.isWanted(); !keepsServing {
 		if err := s.applyRegistration(s.r.message, withheld); err != nil {
 			return 0, err
 		}
 	}
+
 	if err := s.applyRegistration(s.r.node, allowed); err != nil {
 		return 0, err
 	}
-
-	nodes, err := s.nodes()
+	graceLeft, err := s.reportNodes(reporter)
 	if err != nil {
 		return 0, err
 	}
-	if err := s.readMessageProcesses(); err != nil {
-		return 0, err
-	}
-	graceLeft := reporter.Update(time.Now(), nodes)
 
-	s.serves = slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Self })
+	// Now the cluster knows whether this process serves, so MessageRPC may follow.
 	forMessages := withheld
 	if s.serves {
 		forMessages = allowed
@@ -180,15 +182,33 @@ func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Dura
 	if err := s.applyRegistration(s.r.message, forMessages); err != nil {
 		return 0, err
 	}
-	return shorterDelay(graceLeft, s.removeDeadNodes(time.Now())), nil
+
+	untilNextRemoval := s.removeDeadNodes(time.Now())
+	return shorterDelay(graceLeft, untilNextRemoval), nil
 }
 
-// shorterDelay returns the shorter of two delays, where 0 means never.
+// reportNodes reads all registered processes, reports the nodes, and updates s.serves. It returns the
+// result of reporter.Update.
+func (s *session) reportNodes(reporter *registry.Reporter) (graceLeft time.Duration, err error) {
+	nodes, err := s.nodes()
+	if err != nil {
+		return 0, err
+	}
+	if err := s.readMessageProcesses(); err != nil {
+		return 0, err
+	}
+
+	graceLeft = reporter.Update(time.Now(), nodes)
+	s.serves = slices.ContainsFunc(nodes, func(n cluster.Node) bool { return n.Self })
+	return graceLeft, nil
+}
+
+// shorterDelay returns the shorter of two delays, each of which may be noDeadline.
 func shorterDelay(a, b time.Duration) time.Duration {
 	switch {
-	case a == 0:
+	case a == noDeadline:
 		return b
-	case b == 0:
+	case b == noDeadline:
 		return a
 	}
 	return min(a, b)
