@@ -48,38 +48,48 @@ func (a *admission) registerUntilAdmitted(ctx context.Context) error {
 }
 
 // register waits until the other nodes accept this one, and registers it. It reports false if other
-// nodes that registered at the same time were admitted instead. There are three cases:
-//
-//	Case                      | Asked before registering | Asked afterwards
-//	a static list             | all nodes                | nobody
-//	an owner accepts the node | the running cluster      | nobody
-//	no owner is linked        | the running cluster      | all nodes
-//
-// The second round is needed because nodes that start together find each other only through the
-// registry. A static list has all nodes from the start.
+// nodes that registered at the same time were admitted instead.
 func (a *admission) register(ctx context.Context) (isAdmitted bool, err error) {
-	isStatic := a.topology.list.isUsed()
-	asked := runningCluster
-	if isStatic {
-		asked = allNodes
-	}
-	if err := a.awaitAdmission(ctx, asked); err != nil {
-		return false, err
-	}
-
-	isDecided := isStatic || a.isAcceptedByOwner()
-	if isDecided {
-		a.setAdmitted(true) // Other nodes forward pushes to this one as soon as it is registered.
-	}
-	if err := a.topology.registry.Join(ctx); err != nil {
-		a.setAdmitted(false)
-		return false, err
+	// A static list names all nodes from the start, so all of them can decide beforehand.
+	if a.topology.list.isUsed() {
+		if err := a.awaitAdmission(ctx, allNodes); err != nil {
+			return false, err
+		}
+		return a.registerAsAdmitted(ctx)
 	}
 
-	if isDecided {
-		return true, nil
+	// If a cluster is running, its decision is final.
+	if err := a.awaitAdmission(ctx, runningCluster); err != nil {
+		return false, err
+	}
+	if a.isAcceptedByOwner() {
+		return a.registerAsAdmitted(ctx)
+	}
+
+	// Otherwise the nodes that start together decide. They find each other only through the registry,
+	// so this node registers first, and asks them afterwards.
+	if err := a.enterRegistry(ctx); err != nil {
+		return false, err
 	}
 	return a.confirmAdmission(ctx), nil
+}
+
+// registerAsAdmitted registers this node after the final decision to admit it.
+func (a *admission) registerAsAdmitted(ctx context.Context) (isAdmitted bool, err error) {
+	a.setAdmitted(true) // Other nodes forward pushes to this one as soon as it is registered.
+	if err := a.enterRegistry(ctx); err != nil {
+		return false, err
+	}
+	return true, nil
+}
+
+// enterRegistry adds this node to the registry. If that fails, the node is not admitted.
+func (a *admission) enterRegistry(ctx context.Context) error {
+	err := a.topology.registry.Join(ctx)
+	if err != nil {
+		a.setAdmitted(false)
+	}
+	return err
 }
 
 // withdraw removes this node from the registry, and gives the nodes that were admitted instead time

@@ -9,7 +9,12 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// These times limit how long a joining node waits for votes, in beats.
+// A joining node asks the other nodes again and again, and each round ends with a ruling. Early votes
+// may mislead, because links are still being dialled and more nodes may be starting. So the less the
+// votes prove, the longer the node keeps asking before it acts on them.
+
+// These times limit how long a joining node waits for votes, in beats. Between them lies silentBeats,
+// after which a node that does not answer counts as dead.
 const (
 	startTogetherBeats = 1 // time for nodes that start together to find each other
 	// isolatedBeats applies if no node has accepted this one, and some registered nodes do not answer.
@@ -85,16 +90,20 @@ func (a *admission) ruleOn(votes []vote, beats int, asked electorate) ruling {
 // beatsBeforeRejection returns how long a joining node keeps asking before it acts on a reason that
 // checkMayJoin has returned.
 func beatsBeforeRejection(reason error, votes []vote) int {
-	switch {
-	case slices.ContainsFunc(votes, vote.isOwnerRefusing):
+	// The refusal of a node that owns keys needs no confirmation.
+	if slices.ContainsFunc(votes, vote.isOwnerRefusing) {
 		return 0
-	case errors.Is(reason, link.ErrNotLinkedYet):
+	}
+	// The first attempt to dial a node may still succeed.
+	if errors.Is(reason, link.ErrNotLinkedYet) {
 		return silentBeats
 	}
+	// Nodes that are still starting may change the majority.
 	return startTogetherBeats
 }
 
-// beatsToAwaitVotes returns how long a joining node keeps asking before it relies on the given votes.
+// beatsToAwaitVotes returns how long a joining node keeps asking before it relies on the given votes,
+// none of which keeps it out.
 func (a *admission) beatsToAwaitVotes(votes []vote, asked electorate) int {
 	count := map[voteStatus]int{}
 	for _, o := range votes {
@@ -102,23 +111,31 @@ func (a *admission) beatsToAwaitVotes(votes []vote, asked electorate) int {
 	}
 	isStatic := a.topology.list.isUsed()
 
-	// Some nodes have not answered.
-	mayBeIsolated := count[voteSilent] > 0 && count[voteAccept] == 0 && !isStatic
-	switch {
-	case mayBeIsolated:
-		return isolatedBeats
-	case count[voteSilent] > count[voteAccept]:
-		return silentBeats
-	case count[voteSilent] > 0:
-		return startTogetherBeats
+	if silent := count[voteSilent]; silent > 0 {
+		return beatsToAwaitSilent(silent, count[voteAccept], isStatic)
 	}
 
-	// All have answered, but more nodes may be starting. Those do not matter if a running cluster
-	// decides, and cannot exist if the whole static list is running.
-	isUpToOwners := asked == runningCluster || slices.ContainsFunc(votes, vote.isOwnerAccepting)
-	isWholeListRunning := isStatic && len(votes) > 0 && count[voteAbsent] == 0
-	if isUpToOwners || isWholeListRunning {
+	// Nodes that are still starting have no say if the running cluster decides.
+	if asked == runningCluster || slices.ContainsFunc(votes, vote.isOwnerAccepting) {
 		return 0
+	}
+	// No further node can start if the whole static list is running.
+	if isStatic && len(votes) > 0 && count[voteAbsent] == 0 {
+		return 0
+	}
+	return startTogetherBeats
+}
+
+// beatsToAwaitSilent is beatsToAwaitVotes for the case that some nodes have not answered. The
+// arguments are the numbers of silent and of accepting nodes.
+func beatsToAwaitSilent(silent, accepting int, isStatic bool) int {
+	// This node may be the isolated one. But a static list also names nodes that are not running.
+	if accepting == 0 && !isStatic {
+		return isolatedBeats
+	}
+	// The silent nodes could outvote the others, so wait until they count as dead.
+	if silent > accepting {
+		return silentBeats
 	}
 	return startTogetherBeats
 }

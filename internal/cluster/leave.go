@@ -28,14 +28,14 @@ const (
 // subscribers.
 func (a *admission) Leave(ctx context.Context) error {
 	wasOwner := a.topology.Joined()
-	// Unlike setAdmitted, this leaves acceptsForwarded set, so that late pushes are still answered.
-	a.topology.admitted.Store(false)
-	a.notAdmitted.Store(nil)
+	a.setLeft()
 	err := a.topology.registry.Leave(ctx)
 	a.links.Leave()
-	if err == nil {
-		// After an outage, the registry keeps reporting this node for a while. If the node kept its
-		// keys until it ends, it would never tell the new owners of its last messages.
+
+	// Once the registry has removed this node, its keys have new owners, which must be told of its
+	// last messages. That happens when the keys move in this node's own ring. So move them now,
+	// because after an outage the registry may keep reporting this node until it has stopped.
+	if isRemoved := err == nil; isRemoved {
 		a.topology.applyAdmission(ctx)
 	}
 

@@ -20,7 +20,13 @@ const nonOwnerWriteRetention = 5 * time.Second
 const maxNonOwnerWrites = 1 << 16
 
 // nonOwnerWrites holds the keys for which this node stored messages although another node owns
-// them. A key is kept until its owner has been notified.
+// them. The owner must be notified, so that it reads the messages from the store. It does not
+// confirm that, so a key is kept until the notification has surely arrived:
+//
+//	report ──> pending ── the owner is linked ──> sent ── nonOwnerWriteRetention ──> forgotten
+//	              ^─────── the link is down ───────┘
+//
+// A notification is also repeated if the key gets another owner, or the owner's link reconnects.
 type nonOwnerWrites struct {
 	stats *Stats
 	view  *atomic.Pointer[view]
@@ -29,12 +35,13 @@ type nonOwnerWrites struct {
 	keys map[string]notification
 }
 
-// notification records which owner was notified of a key, and when. It is zero if the owner could
-// not be notified yet.
+// notification records which owner was notified of a key, and when. The zero value is pending.
 type notification struct {
 	owner  string
 	sentAt time.Time
 }
+
+func (n notification) isPending() bool { return n.owner == "" }
 
 // report notifies the owners of the given keys that this node has stored messages for them, so that
 // the owners read these messages from the store. It also sends the pending notifications. An
@@ -49,8 +56,7 @@ func (w *nonOwnerWrites) report(keys []string) {
 			w.stats.NonOwnerWritesUnreported.Add(1)
 		}
 	}
-	const repeatForNobody = ""
-	w.notifyOwners(repeatForNobody)
+	w.notifyOwners(func(owner string, last notification) bool { return last.owner != owner })
 }
 
 // resend is called when the link to the named node has come up. It sends the pending notifications,
@@ -58,24 +64,21 @@ func (w *nonOwnerWrites) report(keys []string) {
 func (w *nonOwnerWrites) resend(name string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.notifyOwners(name)
+	w.notifyOwners(func(owner string, last notification) bool { return last.owner != owner || owner == name })
 }
 
-// notifyOwners sends the pending notifications to the owners of keys. If repeatFor is the name of a
-// node, the notifications already sent to that node are repeated. The caller must hold
-// nonOwnerWrites.mu.
-func (w *nonOwnerWrites) notifyOwners(repeatFor string) {
+// notifyOwners notifies the linked owners of the keys for which isDue returns true. That function
+// gets the key's current owner and its last notification. The caller must hold w.mu.
+func (w *nonOwnerWrites) notifyOwners(isDue func(owner string, last notification) bool) {
 	v, now := w.view.Load(), time.Now()
 	keysByOwner := map[string][]string{}
 	for key, last := range w.keys {
 		owner := v.owner(key)
-		isNotified := last.owner == owner && owner != repeatFor
-		switch {
-		// This node has become the owner and reads the key from the store itself, so no
-		// notification is needed.
-		case v.owns(key):
+		if v.owns(key) {
+			// This node has become the owner, and reads the key from the store itself. That is as
+			// good as a notification that was sent.
 			w.keys[key] = notification{owner, now}
-		case !isNotified:
+		} else if isDue(owner, last) {
 			keysByOwner[owner] = append(keysByOwner[owner], key)
 		}
 	}
@@ -98,10 +101,9 @@ func (w *nonOwnerWrites) expire(now time.Time) {
 	defer w.mu.Unlock()
 	v := w.view.Load()
 	for key, last := range w.keys {
-		isPending := last.owner == ""
 		mayBeLost := !v.owns(key) && !v.isLinked(v.owner(key))
 		switch {
-		case isPending:
+		case last.isPending():
 			continue
 		case mayBeLost:
 			w.keys[key] = notification{}

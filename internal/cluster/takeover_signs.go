@@ -48,12 +48,14 @@ func (o *takeovers) suspects(l *link.Link) (instance string, ok bool) {
 // mayBeIsolated reports whether this node, and not the peer of l, may be the one that has failed.
 // The argument "instance" is the peer's process.
 func (o *takeovers) mayBeIsolated(l *link.Link, instance string) bool {
-	// There is a doubt only if this node has lost its links to several nodes and has none left, so that
-	// nobody could contradict it.
+	// A node that is still linked can contradict this one; see othersAgree.
+	if o.topology.countLinksUp() > 0 {
+		return false
+	}
+	// If only one other node owned keys, its crash explains why no link is left. If there were several,
+	// all of them would have had to crash.
 	v := o.topology.view.Load()
-	hadSeveralPeers := len(v.links)-len(v.crashed) >= 2
-	hasNoLink := o.topology.countLinksUp() == 0
-	if !hadSeveralPeers || !hasNoLink {
+	if otherOwners := len(v.links) - len(v.crashed); otherOwners <= 1 {
 		return false
 	}
 

@@ -13,9 +13,15 @@ import (
 // their clients. Each then misses the messages that the other stores, and reads them from the store
 // instead.
 //
-// Usually, only the keys of the unlinked nodes need to be read. But sometimes this node cannot tell
-// which keys have messages that it has missed. It then makes a full comparison of its channels with
-// the store.
+// Usually, only the keys of the unlinked nodes need to be read. In these cases any key may have
+// missed messages, so this node makes a full comparison of its channels with the store:
+//
+//   - A former owner may have crashed before it could report its messages (see formerOwners).
+//   - This node has been without its lease, for example because it was frozen.
+//   - This node has lost both the registry and a link.
+//
+// In the last two cases, other nodes may have owned this node's keys for a while without any change
+// of its own ring, and they report only their recent messages.
 
 const unlinkedPollInterval = time.Second // the pause between two passes over the keys
 
@@ -27,7 +33,7 @@ type unlinkedOwners struct {
 
 	// Only the goroutine of poll uses these fields.
 	lastPass            time.Time
-	isFullComparisonDue bool
+	isFullComparisonDue bool // stays set until a comparison has succeeded after its cause has ended
 }
 
 // poll reads the messages that this node may have missed, until ctx ends.
@@ -47,32 +53,26 @@ func (u *unlinkedOwners) makePass(ctx context.Context, hub *channel.Hub) {
 	u.watchNeverLinked()
 	u.former.observe(u.processes, now)
 
-	// A former owner may have crashed before it could report its messages.
 	mayLackReport := u.former.takeAlarm()
-	// In these two cases, other nodes may have owned this node's keys for a while without any change
-	// of its own ring, and they report only their recent messages.
-	hasLostRegistryAndLink := u.topology.Healthy() != nil && len(u.names()) > 0
-	hasLostLease := !u.processes.IsHeldSince(u.lastPass) // for example, because it was frozen
+	hasLostRegistryAndLink := u.topology.Healthy() != nil && len(u.unlinkedNames()) > 0
+	hasLostLease := !u.processes.IsHeldSince(u.lastPass)
 	if mayLackReport || hasLostRegistryAndLink || hasLostLease {
 		u.isFullComparisonDue = true
 	}
 	u.lastPass = now
 
-	// A full comparison waits until this process has its lease again.
-	hasLease := u.processes.Err() == nil
-	if !u.isFullComparisonDue || !hasLease {
-		_ = hub.ResyncChanged(ctx, u.keys(hub))
+	hasLease := u.processes.Err() == nil // A full comparison waits until the lease is back.
+	if u.isFullComparisonDue && hasLease {
+		err := hub.ResyncAll(ctx)
+		// Messages may be missed until the registry or the link is back, so another comparison follows.
+		u.isFullComparisonDue = err != nil || hasLostRegistryAndLink
 		return
 	}
-
-	// Messages may be missed until the registry or the link is back, so one more comparison follows.
-	if err := hub.ResyncAll(ctx); err == nil && !hasLostRegistryAndLink {
-		u.isFullComparisonDue = false
-	}
+	_ = hub.ResyncChanged(ctx, u.keysOfUnlinked(hub))
 }
 
-// names returns the names of the peers that still write to the store, but whose links fail.
-func (u *unlinkedOwners) names() (names []string) {
+// unlinkedNames returns the names of the peers that still write to the store, but whose links fail.
+func (u *unlinkedOwners) unlinkedNames() (names []string) {
 	for _, p := range u.processes.Active() {
 		if l := u.topology.links.To(p.Name); l != nil && l.HasFailed() {
 			names = append(names, p.Name)
@@ -96,10 +96,10 @@ func (u *unlinkedOwners) watchNeverLinked() {
 	}
 }
 
-// keys returns the keys with listeners that an unlinked node may own. With a static
-// list, an unlinked node has a ring of its own, and may own any key.
-func (u *unlinkedOwners) keys(hub *channel.Hub) []string {
-	names, v := u.names(), u.topology.view.Load()
+// keysOfUnlinked returns the keys with listeners that an unlinked node may own. With a static list,
+// an unlinked node has a ring of its own, and may own any key.
+func (u *unlinkedOwners) keysOfUnlinked(hub *channel.Hub) []string {
+	names, v := u.unlinkedNames(), u.topology.view.Load()
 	if len(names) == 0 {
 		return nil
 	}

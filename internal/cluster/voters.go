@@ -59,8 +59,8 @@ func (vs *voters) otherNodes() (others []Node) {
 	return others
 }
 
-// requestVote asks the named node whether it accepts this node. Without a link, the reason for the
-// link's failure is the answer.
+// requestVote returns the vote of the named node. Only a linked node can be asked. For any other, the
+// reason why the link is down counts as its vote.
 func (vs *voters) requestVote(ctx context.Context, name string, asked electorate) vote {
 	l := vs.links.To(name)
 	if l == nil {
@@ -70,26 +70,39 @@ func (vs *voters) requestVote(ctx context.Context, name string, asked electorate
 		return askLinkedNode(ctx, l)
 	}
 
-	// Expired certificates must not keep nodes from starting. But they do keep this node out of a
-	// running cluster, from which it would only take keys away.
+	// Expired certificates must not keep nodes from starting together. Towards a running cluster they
+	// count as a refusal, because this node would only take keys away from it.
 	if l.Expired() && asked == allNodes {
 		return vote{name: name, status: voteAbsent}
 	}
-
 	if reason, joined := l.Refused(); reason != nil {
-		// An excluded node must not keep out an owner that is back from a restart; see exclusion.
-		if l.RefusedByExcludedNode() && !vs.exclusion.isActive() {
-			return vote{name: name, status: voteAbsent}
-		}
-		// With an untrusted certificate, a node cannot say whether it owns keys.
-		isAssumedOwner := asked == runningCluster && l.Untrusted()
-		return refusingVote(name, joined || isAssumedOwner, reason)
+		return vs.weighRefusal(l, refusingVote(name, joined, reason), asked)
 	}
+	return vs.voteOfUnreached(l)
+}
 
-	if l.Absent() {
+// weighRefusal returns the vote that the refusal of the peer of l counts as.
+func (vs *voters) weighRefusal(l *link.Link, refusal vote, asked electorate) vote {
+	// An excluded node must not keep out an owner that is back from a restart. So its refusal counts
+	// only against a node that is excluded too; see exclusion.
+	if l.RefusedByExcludedNode() && !vs.exclusion.isActive() {
+		return vote{name: refusal.name, status: voteAbsent}
+	}
+	// If a certificate is not trusted, the peer cannot say whether it owns keys. Assume that it does if
+	// it has registered before this node.
+	if l.Untrusted() && asked == runningCluster {
+		refusal.joined = true
+	}
+	return refusal
+}
+
+// voteOfUnreached returns the vote of the peer of l, to which this node cannot connect.
+func (vs *voters) voteOfUnreached(l *link.Link) vote {
+	name := l.Name()
+	if l.Absent() { // Nothing listens at its address.
 		return vote{name: name, status: voteAbsent}
 	}
-	if vs.links.HasLinkFrom(name) {
+	if vs.links.HasLinkFrom(name) { // It runs, because it has connected to this node.
 		joined := slices.ContainsFunc(vs.links.AcceptedHellos(), func(h link.Hello) bool { return h.Name == name && h.Joined })
 		return vote{name: name, joined: joined, status: voteNoOutboundRoute, reason: fmt.Errorf("node %s: %w", name, l.Err())}
 	}

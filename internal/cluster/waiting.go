@@ -59,23 +59,16 @@ func (k *Keys) runWaiting(ctx context.Context) {
 	var refresh pace.Throttle
 	for ctx.Err() == nil {
 		queue = k.waiting.takeArrived(queue)
-		v := k.topology.view.Load()
-		waitingBefore := len(queue)
+		lengthBefore := len(queue)
+		queue = k.makePass(ctx, queue)
 
-		// Unstored pushes to a new owner would be lost if they came too early; see settling.go.
-		if slices.ContainsFunc(queue, func(p *ownerBatch) bool { return p.hasMovedUnstored(v) }) {
-			k.awaitSettled(ctx, v)
-			queue = k.waiting.takeArrived(queue)
-		}
-		queue = k.releaseWaiting(v, splitAgain(v, queue))
-
-		// After a pass that has made progress, the next one follows without a pause.
-		isStuck := len(queue) == waitingBefore
 		switch {
 		case len(queue) == 0:
 			queue = nil // Free the array.
 			k.waiting.awaitArrival(ctx)
-		case isStuck:
+		case len(queue) == lengthBefore:
+			// The pass has probably released nothing, so pause. Arrivals and splits also change the
+			// length, but a wrong guess costs only one pause or one extra pass.
 			if refresh.Allow(waitingRefreshInterval) {
 				k.topology.refreshRegistry()
 			}
@@ -85,6 +78,19 @@ func (k *Keys) runWaiting(ctx context.Context) {
 
 	k.waiting.stop()
 	k.failWaiting(k.waiting.takeArrived(queue))
+}
+
+// makePass assigns the waiting pushes to their current owners, and releases those that need not wait
+// any longer. It returns the others.
+func (k *Keys) makePass(ctx context.Context, queue []*ownerBatch) (stillWaiting []*ownerBatch) {
+	v := k.topology.view.Load()
+
+	// Unstored pushes to a new owner would be lost if they came too early; see settling.go.
+	if slices.ContainsFunc(queue, func(p *ownerBatch) bool { return p.hasMovedUnstored(v) }) {
+		k.awaitSettled(ctx, v)
+		queue = k.waiting.takeArrived(queue) // Earlier pushes may have returned from a link meanwhile.
+	}
+	return k.releaseWaiting(v, splitAgain(v, queue))
 }
 
 // releaseWaiting starts the batches whose owners can be reached, and fails those that may not wait
@@ -102,14 +108,18 @@ func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch) (stillWaiting []*own
 			unreachable[p.owner] = true
 		}
 		isReachable := !unreachable[p.owner]
-		err := k.findReasonToFail(p, isReachable, now)
-		if err == nil && !isReachable {
+
+		switch err := k.findReasonToFail(p, isReachable, now); {
+		case err != nil:
+			posted |= k.release(p, err) // fails the pushes
+		case isReachable:
+			posted |= k.release(p, nil) // starts them
+		default:
 			p.noteWait()
 			stillWaiting = append(stillWaiting, p)
 			continue
 		}
 
-		posted |= k.release(p, err)
 		if k.IsFull() { // The hub must drain before it gets the next batch.
 			k.Flush(posted)
 			k.AwaitRoom()
