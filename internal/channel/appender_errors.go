@@ -10,6 +10,13 @@ import (
 	"gopush/internal/store"
 )
 
+// An append has an entry for each push whose message is to be stored, and the store returns a result
+// for each entry. This file handles the results that are errors. chooseRetry picks one of two ways:
+//
+//   - The push is tried again. It goes back into the channel's queue with all later pushes, so that
+//     they keep their order (retryFrom).
+//   - The push fails (failEntry), and so do the key's later entries, which build on it through Prev.
+
 // A retry says whether a push whose message was not stored is tried again, and after which step.
 type retry uint8
 
@@ -68,7 +75,7 @@ func (w *keyBatch) retryFrom(i int, err error) {
 	w.pushes[i].markIfDuplicate(err)
 	for _, p := range w.pushes[i+1:] {
 		if p.hasEntry() {
-			_, err := w.nextResult()
+			_, err := w.nextResult() // Each call consumes one result, in the order of the entries.
 			p.markIfDuplicate(err)
 		}
 	}
@@ -92,7 +99,7 @@ func (w *keyBatch) requeue(pushes []*pendingPush) {
 }
 
 // failEntry fails the push p, for whose entry the store has returned err, and returns the cause.
-// firstErr is appendErrors.first. The caller holds the bucket's lock.
+// firstErr is why an earlier push of the key has failed, or nil. The caller holds the bucket's lock.
 //
 // Suppose that a key has the entries A and B, and that the disk is full. The store returns that
 // error for A, but only store.ErrOrder for B, whose Prev names A. The cause is the full disk in
@@ -140,6 +147,9 @@ func (p *pendingPush) causeOfFailure(err, firstErr error) error {
 func (a *appender) resolveConflict(h *Hub, at location) {
 	ctx, cancel := h.loader.contextFor(h, at)
 	defer cancel()
+
+	// The push may edit a message that has changed meanwhile, and is then rebuilt on the current
+	// version. Any other conflict means that another node has stored messages.
 	wasOutdatedEdit := h.rebuildEdit(ctx, at)
 	if !wasOutdatedEdit {
 		a.emitForeign(ctx, h, at)

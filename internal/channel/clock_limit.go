@@ -114,15 +114,19 @@ func (k *idClock) renewLimit(ctx context.Context, id int64) error {
 // renewalFor returns the renewal that allows IDs up to id, and those of the near future.
 func (k *idClock) renewalFor(id int64) renewal {
 	now := message.IDAt(k.now())
-	used := max(k.lowerBound.Load(), id)
+	used := max(k.lowerBound.Load(), id) // All new IDs are above lowerBound, so it counts as used.
 	m := k.margins()
 	if !k.hasOtherWriters() {
 		highest := max(now, used)
 		return renewal{needed: highest + m.renewAt, limit: highest + m.ahead}
 	}
 
-	// The next epoch begins above this limit. So an ID that is ahead of the clock gets only a few
-	// milliseconds of margin, or each change of a key's owner would move all IDs further ahead.
+	// The next epoch begins above this limit. So an ID that is ahead of the clock gets only a small
+	// margin, or each change of a key's owner would move all IDs further ahead:
+	//
+	//	        the higher of
+	//	needed  now + 1 s    used + 35 ms, the range of new IDs after a leap
+	//	limit   now + 2 s    used + 50 ms
 	return renewal{
 		needed: max(now+m.renewAt, used+maxLowerBoundOffset),
 		limit:  max(now+m.ahead, used+idsIn(firstLimitMargin)),
@@ -131,7 +135,7 @@ func (k *idClock) renewalFor(id int64) renewal {
 
 // saveFirstClusterLimit saves the first limit of a node in a cluster. That limit is not ahead of
 // the clock, because other nodes may leap above it. If the store fails before the first renewal,
-// the node still has the reserve below it.
+// the node can still assign the IDs of the reserve, which lies just below the limit.
 func (k *idClock) saveFirstClusterLimit(ctx context.Context) {
 	limit := max(k.lowerBound.Load(), message.IDAt(k.now()))
 	// If the limit cannot be saved now, the node saves a limit before it assigns an ID.
@@ -165,6 +169,7 @@ func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 	return nil
 }
 
+// lock acquires k.mu, which is a Go channel so that the wait can end with ctx.
 func (k *idClock) lock(ctx context.Context) error {
 	select {
 	case k.mu <- struct{}{}:

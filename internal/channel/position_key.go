@@ -7,10 +7,16 @@ import (
 )
 
 // A client that loads the state of a key asks for the key's position, and then resumes from it.
-// That position is normally the key's last ID in the store. But after a loss in the store, that ID
-// is also the position of clients that have missed the lost messages, and Resume reports a gap for
-// it. A client that reloads its state after each gap would never get past it. So the position must
-// lie above the lost messages.
+// That position is normally the key's last stored ID, but a loss in the store needs more care.
+//
+// The store knows of every message of a key after the ID "since" (store.Info.Since), and a resume
+// from a lower ID gets a gap notice. Suppose that the store was emptied at the ID 40:
+//
+//	──── 20 ──────── 24 ──────── 40 ────> IDs
+//	  lost messages of the key   since
+//
+// The position 20 would get a gap notice. So would 24, at a node that has never seen that message. A
+// client that reloads its state after each gap would never get past it, so the position must be 40.
 
 // KeyPosition returns the ID from which a client can resume key without a gap, if it already has
 // the state that results from all stored messages.
@@ -52,12 +58,11 @@ func (h *Hub) keyBounds(before snapshot, last, since int64) message.KeyBounds {
 		newest = max(last, before.lastStored) // The store may have lost that message.
 	}
 
-	// Without a record, a node that has never seen the key reports a gap for a position between 0
-	// and "since", even for "newest". So the position moves up to "since", if that is usable.
+	// If the store has no record of the key, the position moves up to "since", as in the example.
 	position := newest
 	hasNoRecord := last == 0
 	if hasNoRecord {
-		position = max(newest, h.positionAtStartOfRecord(since))
+		position = max(newest, h.usablePosition(since))
 	}
 	return message.KeyBounds{Last: newest, Since: since, Position: position}
 }
@@ -74,24 +79,28 @@ func (h *Hub) MayHaveLost(ctx context.Context, b message.KeyBounds, id int64, fo
 // usable as a position. PositionAfterLoss does not block.
 func (h *Hub) PositionAfterLoss() int64 {
 	if h.shared != nil {
-		return h.positionAtStartOfRecord(h.shared.Created())
+		return h.usablePosition(h.shared.Created())
 	}
 	return 0
 }
 
-// positionAtStartOfRecord returns "since", the ID after which the store's record is complete, if
-// that ID is usable as a position. In these cases it returns 0:
-//   - The store is not shared, so it cannot lose data while the node runs.
-//   - The ID is so old that it merely marks how long the store keeps records. It then advances with
-//     the clock, and the position would be outdated at once.
-//   - The ID is so recent that a new message may get a lower ID, which the client would skip.
-func (h *Hub) positionAtStartOfRecord(since int64) int64 {
-	now := h.clock.now()
-	if h.shared == nil || since <= message.IDAt(now.Add(-recordLifetime)) {
+// usablePosition returns "since" as a position, or 0 if a client should not resume from it.
+func (h *Hub) usablePosition(since int64) int64 {
+	// A local store cannot lose data while the node runs.
+	if h.shared == nil {
 		return 0
 	}
 
-	h.advanceIdlePosition(now, since) // Otherwise an idle node would never get past "since".
+	// Without a recent loss, "since" merely marks how long the store keeps records. It then advances
+	// with the clock, and the position would be outdated at once.
+	now := h.clock.now()
+	if since <= message.IDAt(now.Add(-recordLifetime)) {
+		return 0
+	}
+
+	// The client would skip a new message with an ID below "since". New IDs are only known to be
+	// above Position, and those of other nodes, whose clocks may be behind, above RecentID.
+	h.advanceIdlePosition(now, since) // Otherwise the Position of an idle node would stay too low.
 	isAheadOfOthers := h.clock.hasOtherWriters() && since > h.RecentID()
 	if since > h.Position() || isAheadOfOthers {
 		return 0

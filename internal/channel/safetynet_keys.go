@@ -8,6 +8,10 @@ import (
 	"time"
 )
 
+// To check a key, the safety net compares its last ID in the store with that of its channel. This
+// file has two sources of keys to check: a slow scan of all keys (keyScan), and a frequent pass over
+// the few keys whose appends may still arrive (unknownKeys). Each step takes some keys from next.
+
 const (
 	scanPause    = 5 * time.Minute // the pause between two passes over all keys
 	unknownPause = 5 * time.Second // the interval between passes over keys with an unknown outcome
@@ -102,7 +106,8 @@ func (u *unknownKeys) beginPass(h *Hub) {
 }
 
 // review forgets key if no later pass needs it, and reports whether this pass must check it.
-// mayExpire allows it to forget a key merely because maxAppendDelay has passed.
+// mayExpire allows it to forget a key merely because maxAppendDelay has passed. Such a key
+// still gets its last check in this pass.
 func (u *unknownKeys) review(h *Hub, key string, mayExpire bool) (needsCheck bool) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -120,7 +125,8 @@ func (u *unknownKeys) review(h *Hub, key string, mayExpire bool) (needsCheck boo
 		return false
 	}
 
-	// A channel without listeners that is not up to date reads the store anyway before its next use.
+	// Listeners would miss a late message, and a channel that counts as up to date would not look for
+	// it. Any other channel reads the store anyway before its next use.
 	return c.listeners() > 0 || c.state.isUpToDate()
 }
 
