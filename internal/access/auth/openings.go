@@ -29,6 +29,7 @@ func (a *Access) Openings(before *Access) (found []Opening) {
 // openingsOf returns the widest group of clients that has gained access to the keys of prefix. If
 // that group still needs the subscribe hook, it also returns the widest group that does not.
 func openingsOf(prefix string, before, after *Access) (found []Opening) {
+	// The widest groups come first: every client, every user, clients with a token, and so on.
 	for _, reader := range sampleReaders {
 		gain := reader.gain(prefix, before, after)
 		if gain == readable {
@@ -77,18 +78,20 @@ const (
 // readabilityFor says whether the client of q can get the stored messages of its key in any way. It
 // ignores the Action of q.
 func (a *Access) readabilityFor(q Query) readability {
-	// The node itself subscribes a client with q.WithRules to its personal key, whatever the namespace
-	// says. The client has then not asked to resume.
-	const requested, notRequested = true, false
-	if q.WithRules && a.isSubscribedByServer(q) && a.MayResume(q, notRequested, nil) {
+	const requested, notRequested = true, false // whether the client asks to resume
+	var noOverride *bool                        // neither a token nor a hook sets force_recovery
+
+	// A client that identifies itself once per connection (WithRules) is subscribed to its personal
+	// key by the node, whatever the namespace says.
+	if q.WithRules && a.isSubscribedByServer(q) && a.MayResume(q, notRequested, noOverride) {
 		return readable
 	}
 
 	// Any other client can ask for the history, or subscribe and ask to resume. The second way also
 	// covers a history that is only for subscribers, because those who may read it may resume.
 	best := a.Decide(q.with(History))
-	if a.MayResume(q, requested, nil) {
-		best = max(best, a.Decide(q.with(Subscribe)))
+	if a.MayResume(q, requested, noOverride) {
+		best = max(best, a.Decide(q.with(Subscribe))) // Denied < NeedsToken < AskBackend < Allowed
 	}
 
 	switch best {

@@ -14,6 +14,13 @@ import (
 	"gopush/internal/store/itemlog"
 )
 
+// The ledger estimates each owner's bytes from samples. A sample describes one randomly chosen
+// object that a client has stored, such as a message. Nodes share their samples as items:
+//
+//	       ── save: this node's new samples ───────────────>
+//	ledger <─ load: those of other nodes and earlier runs ── store
+//	       ── examine: does the object still exist? ───────>
+
 // Store is the part of store.Backend that the package uses.
 type Store interface {
 	store.Items
@@ -31,9 +38,9 @@ const (
 	reloadInterval = time.Minute
 )
 
-// keeper keeps a ledger in step with the store. It saves new samples, reads those of other nodes and
-// of earlier runs, and removes those whose objects no longer exist. So no feature has to report that
-// its data has expired or was trimmed, replaced or deleted. One goroutine uses it.
+// keeper keeps a ledger in step with the store. It removes the samples whose objects no longer
+// exist, so no feature has to report that its data has expired or was trimmed, replaced or deleted.
+// One goroutine uses it.
 type keeper struct {
 	ledger   *ledger
 	store    Store
@@ -166,8 +173,9 @@ func merge(samples map[sampleID]*sample, stored []*sample, isComplete bool) (rep
 	return replaced
 }
 
-// agreeOnSalt uses the salt in the store, or stores this node's salt if there is none. After a
-// failure the node keeps its salt until the next attempt, and may count some objects twice.
+// agreeOnSalt uses the salt in the store, or stores this node's salt if there is none. The salt
+// determines which objects become samples, so all nodes need the same one. After a failure the node
+// keeps its salt until the next attempt, and may count some objects twice.
 func (k *keeper) agreeOnSalt(ctx context.Context) {
 	own := store.Item{Set: saltSet, Value: []byte(*k.ledger.salt.Load())}
 	if agreed, _, err := k.store.CreateItem(ctx, own); err == nil {

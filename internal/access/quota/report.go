@@ -16,7 +16,8 @@ import (
 const (
 	// maxListed limits the owners and the keys in a Report.
 	maxListed = 10
-	// minListedQuanta keeps out of a Report the owners and keys that were only sampled by chance.
+	// minListedQuanta keeps out of a Report the owners and keys that were only sampled by chance. A
+	// quantum is the number of bytes for which one sample of a small object stands; see ledger.
 	minListedQuanta = 4
 )
 
@@ -53,22 +54,29 @@ type KeyUse struct {
 // Report returns the latest report, which is at most a second old. The caller must not change it.
 func (l *Limiter) Report() *Report { return l.report.Load() }
 
-// newReport returns the report for a measurement. The space for clients may be less than that of
-// the store; see spaceForClients.
+// newReport returns the report for a measurement. forClients is the space that limits clients: that
+// of the store, or that under Limits.Total if it leaves less room.
 func (l *Limiter) newReport(ofStore, forClients space, limits Limits) *Report {
 	r := &Report{Free: ofStore.free, Capacity: ofStore.capacity, Clients: l.ledger.totalBytes()}
 	// A reserve of 100 % is the operator's way to say that clients store nothing, so the refusals
 	// are no problem to report.
 	if limits.Reserve < 100 {
-		r.Refusal = forClients.check(limits.Reserve, 0)
+		const newBytes = 0 // Ask only whether the space is used up already.
+		r.Refusal = forClients.check(limits.Reserve, newBytes)
+		// Clients need positions to receive messages, so these may take half of the reserve.
 		r.roomForPositions = forClients.room(Positions.reserve(limits.Reserve))
 	}
-	if limits.Reserve > 0 {
+	if hasShares := limits.Reserve > 0; hasShares {
 		l.mu.Lock()
 		r.Share = l.shareLocked(limits)
 		l.mu.Unlock()
 	}
+	r.Owners, r.Keys = l.largestUses()
+	return r
+}
 
+// largestUses returns the owners and the keys with the most bytes, as the samples estimate them.
+func (l *Limiter) largestUses() (owners []OwnerUse, keys []KeyUse) {
 	samples := l.ledger.list()
 	byOwner, byKey := map[Owner]int64{}, map[string]int64{}
 	for _, s := range samples {
@@ -79,12 +87,12 @@ func (l *Limiter) newReport(ofStore, forClients space, limits Limits) *Report {
 
 	least := minListedQuanta * l.ledger.quantum.Load()
 	for _, key := range largest(byKey, least) {
-		r.Keys = append(r.Keys, KeyUse{key, byKey[key]})
+		keys = append(keys, KeyUse{key, byKey[key]})
 	}
 	for _, owner := range largest(byOwner, least) {
-		r.Owners = append(r.Owners, l.useOf(owner, samples))
+		owners = append(owners, l.useOf(owner, samples))
 	}
-	return r
+	return owners, keys
 }
 
 // useOf sums up the samples of one owner.
