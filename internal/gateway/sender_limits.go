@@ -27,14 +27,15 @@ import "time"
 // If the node's memory is full, the node first waits for clients to read. It then closes clients
 // with the reason Memory, in this order:
 //
-//  3. During a shortage, it closes stalled clients, the largest first, while they hold most of the
-//     kernel's memory, or half of a max_memory_bytes that other output waits for (closeStalled).
+//  3. During a shortage, it closes the largest stalled clients, which have stopped reading. Together
+//     they may keep 3/4 of the limit on the kernel's memory. While other output waits for memory,
+//     they may keep only half of max_memory_bytes. closeStalled has the details.
 //  4. It closes the largest connections, stalled or not (CloseLargest), when max_memory_bytes is
-//     exceeded. During a shortage, pushes wait for up to maxMemoryWait before they exceed it
-//     (fanout.waitsForQueues). Catch-ups never exceed it, and could wait forever for memory that
-//     no client frees. So they close the largest connections when no waiting catch-up has advanced
-//     for some seconds (catchUps.isStalled), or immediately if another address has nearly all of
-//     the memory.
+//     exceeded. During a shortage, pushes first wait for up to maxMemoryWait (fanout.waitsForQueues).
+//
+// Catch-ups never exceed max_memory_bytes, and could wait forever for memory that no client frees.
+// So case 4 also applies when no waiting catch-up has advanced for some seconds (catchUps.isStalled),
+// or immediately if another address has nearly all of the memory.
 //
 // Two other closes have the reason Slow although they do not depend on the queue: a catch-up has a
 // gap that the protocol cannot report (catchup.go), or too many steps wait (Session.Do).

@@ -83,17 +83,20 @@ func (l *Lease) readRecords(ctx context.Context) error {
 		return err
 	}
 
-	written := l.others.update(records, l.reads.goodBegan)
-	l.compareRules(written)
+	previousRead := l.reads.goodBegan // read advances it only after this function has returned.
+	writtenSince := l.others.update(records, previousRead)
+	l.compareRules(writtenSince)
 	if l.cfg.OnCount != nil {
 		l.cfg.OnCount(len(l.others.all()) + 1)
 	}
 	return nil
 }
 
-// noteLateStarter begins an overlap if another process has written its record in the gap between this
-// one's search for running processes (start.go) and its first read. Later reads need no such check,
-// because they are compared with the read before.
+// noteLateStarter begins an overlap if another process has written its record just before the first
+// read. A write shows only as a difference between two reads, so the first one is compared with the
+// search for running processes (start.go), if this process has made one:
+//
+//	search ── a write that only this function finds ──> first read ──> second read …
 func (l *Lease) noteLateStarter(records map[string]record) {
 	if l.reads.isFirst() && l.search.hasRead() {
 		l.noteRunning(records)
@@ -131,9 +134,12 @@ func (l *Lease) isLeftOver(id string, r record) bool {
 		return false
 	}
 
-	// This process has just started with the same machine and sockets as the process of r. That one
-	// must therefore have crashed, unless it was seen to write during the start.
-	isReplaced := l.reads.isFirst() && r.Place == l.cfg.Place && id != l.search.runningID
+	// Two processes cannot listen on the same sockets of one machine. So if this one has just started
+	// in the place of r, that process has crashed, unless it was seen to write during the start.
+	hasSameSockets := r.Place == l.cfg.Place
+	wasSeenWriting := id == l.search.runningID
+	isReplaced := l.reads.isFirst() && hasSameSockets && !wasSeenWriting
+
 	// The record had already ended, so the store has returned to an older state.
 	isRestored := l.others.hasEnded(id, r)
 	return isReplaced || isRestored
