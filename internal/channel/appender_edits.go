@@ -7,13 +7,18 @@ import (
 )
 
 // An edit is a push that corrects a stored message, which it names by the ID of its first version
-// (Meta.First). The node that receives an edit builds the new version from the message's current
-// version. If the message changes before the edit is stored, the edit is outdated, and the store
-// refuses it with store.ErrOrder. The key's owner then rebuilds the edit. The key's other pushes
-// wait meanwhile, so they cannot change the message again before the edit is stored.
+// (Meta.First). It is built from the message's current version, so it can become outdated:
+//
+//  1. Two edits of one message arrive at the same time. Both are built from version 1.
+//  2. The store takes the first as version 2, and refuses the second with store.ErrOrder.
+//  3. The appender puts the refused push, and those after it, back into the channel's queue.
+//  4. It rebuilds the edit from version 2 (rebuildEdit), and tries again.
+//
+// The key's other pushes wait meanwhile, so they cannot change the message yet again.
 
 // rebuildEdit rebuilds the first waiting push of a channel if that push is an outdated edit, and
 // reports whether it was. If the edited message no longer exists, the push fails instead.
+// The calling appender has the channel, so the push stays first while the bucket is unlocked.
 func (h *Hub) rebuildEdit(ctx context.Context, at location) (wasOutdated bool) {
 	c := at.channel
 	at.bucket.mu.Lock()
@@ -28,7 +33,7 @@ func (h *Hub) rebuildEdit(ctx context.Context, at location) (wasOutdated bool) {
 		return false // The store refuses an outdated edit again, which leads back here.
 	}
 	if p.push.Meta.FitsEdited(current) {
-		return false
+		return false // The edit is up to date, so the store has refused it for another reason.
 	}
 
 	caller := p.call.from
@@ -56,7 +61,8 @@ func (c *Channel) firstWaitingEdit() *pendingPush {
 // exists, and the push at the front of the queue fails. The caller holds the bucket's lock.
 func (c *Channel) updateEdits(first int64, current *message.Message) {
 	x := c.extra
-	// The later pushes were requeued only because of the edit, so that attempt does not count.
+	// A push fails after maxRequeues. The later pushes were requeued only because of the edit, so
+	// that attempt does not count against them.
 	for _, p := range x.queue[1:] {
 		p.requeues = max(p.requeues-1, 0)
 	}

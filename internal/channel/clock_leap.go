@@ -13,12 +13,12 @@ import (
 //	───────┼────────────────────┼──────────┼═══════════════════┼───────> IDs
 //	      now               lowerBound   + 5 ms   new IDs   + 35 ms
 //
-// They creep, instead of following directly on each other, so that some IDs stay unused between two
-// messages. assignBelow needs those for an unstored message that must precede an earlier one.
+// The IDs cross that range in about two seconds, and so leave unused IDs between two messages.
+// assignBelow needs those for an unstored message that must precede an earlier one.
 //
-// A subscriber without a position starts at such an ID, too. After an instance of a deploy has
-// started or returned, that ID can be about 15 seconds ahead of the IDs of another instance that it
-// has not noticed, whose new messages then look older than the subscription. That is the exception
+// A leap also moves the start ID of a subscriber that does not resume. Suppose that process A of a
+// deploy has just started or returned, and has not noticed process B. The start IDs of A can then be
+// about 15 seconds ahead, so B's new messages look older than the subscription. That is the exception
 // in docs/reference/guarantees.md#an-instance-that-is-frozen-or-cut-off.
 const (
 	minLowerBoundOffset     = int64(5 * time.Millisecond / message.IDTick)

@@ -21,8 +21,15 @@ import (
 //	an append has an unknown outcome ─────────┼─ is ahead ───>  behind after a delay ──> Resync
 //	the scan has reached the key ─────────────┘
 //
-// The scan covers only the keys that this node owns, so that a cluster checks each key once. The
-// relays get the repaired messages through their feeds.
+// The scan passes over the keys with listeners, a few hundred per step. It covers only the keys that
+// this node owns, so that a cluster checks each key once. The relays get the repaired messages
+// through their feeds.
+//
+// The scan runs only while a message may enter the store unnoticed, and for one pass more. That is so
+// until maxAppendDelay after any of these (keyScan.neededUntil):
+//   - This node has started on a shared store that an earlier process has used.
+//   - Another process uses the store.
+//   - Too many keys have an append with an unknown outcome to list them all.
 
 const (
 	netInterval = time.Second // the pause between two steps of the safety net
@@ -62,7 +69,8 @@ func (h *Hub) RunSafetyNet(ctx context.Context, countNodes func() int) {
 	defer n.isRunning.Store(false)
 
 	scan := keyScan{endedAt: time.Now()}
-	if e := h.clock.epoch; e != nil && e.abandonedUntil.Load() > 0 {
+	mayGetOldAppends := h.clock.epoch != nil && h.clock.epoch.abandonedUntil.Load() > 0
+	if mayGetOldAppends {
 		// Any key may still get an append of the previous process.
 		scan.neededUntil = time.Now().Add(maxAppendDelay)
 	}
@@ -135,7 +143,8 @@ func (n *safetyNet) takeRequested() []string {
 func (n *safetyNet) compare(h *Hub, key string, last, since int64) {
 	// After a loss, the store reports the ID of the loss as the last ID of every older key. That is
 	// no message, and a repair would disconnect all subscribers of the cluster.
-	if !n.isRunning.Load() || last == since {
+	isIDOfLoss := last == since
+	if !n.isRunning.Load() || isIDOfLoss {
 		return
 	}
 	if h.reconcileLast(key, last) == caughtUp {
