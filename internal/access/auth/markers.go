@@ -10,6 +10,8 @@ import (
 // with "$" is reserved for clients with a token for it, unless the prefix that grants the right
 // begins with "$" too. A key such as "name#17,18" is reserved for the listed users, and for clients
 // with a token for it.
+//
+// A personal key, such as "inbox:a#7" in a personal namespace, is reserved for exactly one user.
 const (
 	privateMarker = namespace.PrivateMarker
 	usersMarker   = '#'
@@ -53,14 +55,20 @@ func (a *Access) markerFor(q Query, policy *namespace.Policy, permission namespa
 }
 
 // isPersonalKeyAfterDollar reports whether key is "$" and then a key of a personal namespace, such
-// as "$inbox:a#7". If namespaces have a separator, that key gets the policy of "inbox:". No other
-// key lacks the prefix of its own policy.
+// as "$inbox:a#7". If namespaces have a separator, that key gets the policy of "inbox:". It is
+// recognized by not beginning with "inbox:", as all other keys with that policy do.
 func isPersonalKeyAfterDollar(key string, policy *namespace.Policy) bool {
 	return policy.IsPersonal && !strings.HasPrefix(key, policy.PersonalFrom.Prefix)
 }
 
 // markersApply reports whether "$" and "#" reserve the key of q, or are ordinary characters. The
-// class is the one that may perform the action of q.
+// class is the one that may perform the action of q. The first matching row decides:
+//
+//	Case                                         Markers apply
+//	Access.IgnoreMarkers                         no
+//	the settings give the class, or Publish      yes
+//	the default class is not Everybody           no
+//	any other                                    if HasUsers, and this client should have a user
 func (a *Access) markersApply(q Query, policy *namespace.Policy, class namespace.Class) bool {
 	if a.IgnoreMarkers {
 		return false
@@ -86,7 +94,7 @@ func (a *Access) markersApply(q Query, policy *namespace.Policy, class namespace
 // expectsIdentity reports whether the client of q is expected to identify itself, even for a key
 // that everybody may read.
 func (a *Access) expectsIdentity(q Query) bool {
-	// A Centrifuge client, for example, identifies itself when it connects.
+	// WithRules is set for clients that identify themselves when they connect, such as Centrifuge's.
 	if q.WithRules {
 		return true
 	}

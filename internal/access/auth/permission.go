@@ -13,7 +13,8 @@ func (a *Access) Class(q Query) namespace.Class {
 }
 
 // permissionFor returns the permission that applies to q: the one that the settings give, and
-// otherwise the node's default. The action of q must not be Count.
+// otherwise the node's default. The action of q must not be Count, which uses the permission of
+// another action (actionForCount).
 func (a *Access) permissionFor(q Query) namespace.Permission {
 	// Only an app's own clients publish to its keys; see Apps.
 	if isOfApp, _ := a.appKey(q.Key); isOfApp && q.Action == Publish {
@@ -29,6 +30,9 @@ func (a *Access) permissionFor(q Query) namespace.Permission {
 
 // configuredPermission returns what the settings say about an action, which must not be Count. The
 // class is namespace.Unset if they say nothing.
+//
+// A policy has a second set of permissions that includes the setting "rules". That set is for clients
+// that identify themselves once per connection, as Centrifuge clients do (Query.WithRules).
 func configuredPermission(policy *namespace.Policy, action Action, withRules bool) *namespace.Permission {
 	all := &policy.Access
 	if withRules {
@@ -54,7 +58,7 @@ func configuredPermission(policy *namespace.Policy, action Action, withRules boo
 //	Publish              the client's credential allows it         Token
 //	Publish, Presence    any other                                 Nobody
 //	Subscribe, History   a personal key                            Users
-//	Subscribe, History   auth = token                              Token
+//	Subscribe, History   auth = token (not OpenByDefault)          Token
 //	Subscribe, History   a key with "$", and Query.WithRules       Token
 //	Subscribe, History   any other                                 Everybody
 func (a *Access) defaultClass(q Query, policy *namespace.Policy) namespace.Class {

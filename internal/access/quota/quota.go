@@ -147,17 +147,19 @@ func (l *Limiter) Register(reg prometheus.Registerer) {
 // Check returns ErrShare, ErrReserve or ErrTotal if the owner may not add data of the given kind
 // now, and otherwise nil. It does not block. A nil Limiter allows everything.
 //
-// It is for all data but published messages. Such data has no rate limit, and an owner whose share
-// is used up by other kinds may still have a little of it.
+// It is for all data but published messages, and applies no rate limit. Clients need such data, for
+// example positions, to receive messages. So an owner may have a little of each kind even if its
+// share is used up, and most kinds may use half of the backends' reserve (Kind.reserve).
 func (l *Limiter) Check(owner Owner, kind Kind) error {
 	if l == nil {
 		return nil
 	}
+	const addedBytes = 0 // Only what is already stored counts. Charge adds the new data.
 	limits := l.cfg.Limits()
 	l.mu.Lock()
-	err := l.space.current().check(kind.reserve(limits.Reserve), 0)
+	err := l.space.current().check(kind.reserve(limits.Reserve), addedBytes)
 	if err == nil {
-		err = l.checkShareLocked(owner.canonical(), kind, 0, limits)
+		err = l.checkShareLocked(owner.canonical(), kind, addedBytes, limits)
 	}
 	l.mu.Unlock()
 	if err != nil {
