@@ -6,8 +6,9 @@ import (
 	"gopush/internal/message"
 )
 
-// The answer to a Join with Check contains the first missed messages (catchup_firstpage.go). One
-// turn of the loop takes these steps:
+// Some protocols put the first missed messages, and any gap, into the answer to a subscription
+// (Join.Check). The gateway reads that first page into j.first before it subscribes, and sets j.HasGap
+// if the page has a gap (catchup_firstpage.go). One turn of the loop then takes these steps:
 //
 //  1. StartAfterFirstPage starts a catch-up before the first page, and chooses the messages for the
 //     answer.
@@ -15,7 +16,7 @@ import (
 //  3. SkipAnswered moves the catch-up past those messages, so that it sends only the others.
 
 // StartAfterFirstPage starts the catch-up of s, a new subscription of c whose first page has been
-// read. It sets j.HasGap, j.Missed and j.More for the answer.
+// read. It sets j.Missed and j.More for the answer, and also j.HasGap if j resumes from a future ID.
 func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Join) {
 	start := chooseStart(l, s, j)
 	r := cu.startAt(l, c, s, start.position)
@@ -36,9 +37,9 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 
 // A catchUpStart says where a catch-up begins whose first page has been read.
 type catchUpStart struct {
-	position int64 // see catchUp.position
+	position int64 // the catch-up sends the stored messages above this ID
 	hasGap   bool  // the answer reports a gap
-	covered  int64 // see catchUp.covered; 0 without a gap
+	covered  int64 // gaps up to this ID need no further notice; 0 without a gap
 }
 
 // chooseStart returns the start of the catch-up for j, whose subscription s is new. The first
@@ -57,11 +58,12 @@ func chooseStart(l *loop, s *subscription, j *Join) catchUpStart {
 
 	// After an answer that reports a gap, the client application reloads its state. So it needs no
 	// further notice for the messages that were pushed before it subscribed or the page was read.
-	lastPushed := max(s.seen, j.first.upto)
+	startID := s.seen // The subscription is new, so it gets the pushes above this ID.
+	lastPushed := max(startID, j.first.upto)
 
 	switch {
 	case isFuture:
-		return catchUpStart{position: s.seen, hasGap: true, covered: lastPushed}
+		return catchUpStart{position: startID, hasGap: true, covered: lastPushed}
 	case j.HasGap:
 		return catchUpStart{position: wanted, hasGap: true, covered: lastPushed}
 	}

@@ -9,6 +9,12 @@ import (
 
 // A catch-up gets its next page in one of two ways. If the node knows that nothing is left to read,
 // skipRead gives it an empty last page. Otherwise readPage asks the store. Both lead to sendPage.
+//
+// A read of the store runs outside the loop, and its memory is reserved beforehand:
+//
+//	readPage ─> reserve the largest size ─> a worker reads ─> the loop takes the page ─> sendPage
+//	                                        └ releases what   └ releases the rest
+//	                                          is not needed
 
 // findEnd reports whether the node knows, without a read, that r has no stored message left to get.
 // If so, it also returns the empty last page.
@@ -97,7 +103,7 @@ func (cu *catchUps) readInPool(l *loop, c *conn, reserved int64, read func() (si
 	g, from := l.g, l.peers.Address(l, c)
 	pr := &pooledRead{l: l, conn: c.id, from: from, reserved: reserved, then: then}
 
-	g.admission.Begin(from)
+	g.admission.Begin(from) // New clients wait while too many such jobs are in progress.
 	g.replies.Reserve(from, reserved, func() {
 		if !g.pool.RunFor(from, func() { pr.finish(read(), true) }) {
 			pr.finish(0, false)
@@ -117,7 +123,8 @@ type pooledRead struct {
 // finish passes the result, whose messages have the given size, to the loop. It may run on any
 // goroutine.
 func (pr *pooledRead) finish(size int, wasRead bool) {
-	const thisRead, noRead = 1, 0 // how many reads end with a call of Release
+	// g.replies counts running reads as well as bytes. Only the first Release ends this read.
+	const thisRead, noRead = 1, 0
 	g := pr.l.g
 	g.admission.End(pr.from)
 
