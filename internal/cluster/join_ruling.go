@@ -11,7 +11,18 @@ import (
 
 // A joining node asks the other nodes again and again, and each round ends with a ruling. Early votes
 // may mislead, because links are still being dialled and more nodes may be starting. So the less the
-// votes prove, the longer the node keeps asking before it acts on them.
+// votes prove, the longer the node keeps asking before it acts on them. An owner is
+// a node that already owns keys:
+//
+//	Votes                                       | Ruling | After
+//	against this node, and an owner refuses     | reject | at once
+//	against it, because a link is not up yet    | reject | silentBeats
+//	against it otherwise                        | reject | startTogetherBeats
+//	not against it, but some nodes are silent   | pass   | see beatsToAwaitSilent
+//	not against it, and no later vote matters   | pass   | at once
+//	not against it, but more nodes may start    | pass   | startTogetherBeats
+//
+// A node passes only if checkSameRing, checkIsolation and its exclusion allow that, too.
 
 // These times limit how long a joining node waits for votes, in beats. Between them lies silentBeats,
 // after which a node that does not answer counts as dead.
@@ -46,7 +57,7 @@ func rejectAfter(patience, waited int, reason error) ruling {
 }
 
 // askForAdmission asks the other nodes once whether they admit this node, which has been asking for
-// the given time.
+// the given time. "asked" says whether nodes that are still starting get a vote, too.
 func (a *admission) askForAdmission(ctx context.Context, waited time.Duration, asked electorate) ruling {
 	if reason := a.checkCutOff(ctx); reason != nil {
 		return ruling{reject, reason}
@@ -79,7 +90,8 @@ func (a *admission) ruleOn(votes []vote, beats int, asked electorate) ruling {
 	if beats < a.beatsToAwaitVotes(votes, asked) {
 		return ruling{outcome: askAgain}
 	}
-	// The owners that have refused this node may only be restarting, so it must not take over yet.
+	// A node is excluded for a while after owners have refused it. They may only be restarting, so it
+	// must not take over yet.
 	isAccepted := slices.ContainsFunc(votes, vote.isOwnerAccepting)
 	if a.voters.exclusion.isActive() && !isAccepted {
 		return ruling{outcome: askAgain}

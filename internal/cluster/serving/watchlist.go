@@ -13,15 +13,15 @@ import (
 type watchlist struct {
 	mu      sync.Mutex
 	entries map[string]*entry // by the ID of the record
-	// ended has the records that are known to have ended. It is needed if the store returns from an
-	// older snapshot, in which they have not ended yet.
+	// ended has the records that are known to have ended. A store that returns from an older snapshot
+	// shows them as running again, so the caller of update first filters them out with hasEnded.
 	ended   map[string]ending
-	overlap overlap // changes together with the entries, when a read shows that a record was written
+	overlap overlap // is told of each write of another process that a read reveals
 }
 
 // ending describes a record that is known to have ended.
 type ending struct {
-	counter uint64    // of the last record
+	counter uint64    // the highest record.Counter that was seen with the end
 	at      time.Time // when the end was last seen
 }
 

@@ -25,6 +25,9 @@ import (
 //	shutdown:    g.stop ─> saveLastStop ─> lastStopFile
 //	next start:  lastStopFile ─> useLastStop ─> clues.rebooted, the masters that need no confirmation
 //
+// A check is the guard's periodic look at Redis. It surveys the shards (the data of each master), and
+// raises their checkpoints. Redis knows each process that does so as a witness.
+//
 // If Redis stops first, the node's last writes may have no checkpoint after them. The node then saves
 // nothing, because no setting of Redis proves that it comes back with its latest files.
 
@@ -67,12 +70,13 @@ func (g *guard) describeStop(shards survey) *lastStop {
 	}
 	for _, s := range shards {
 		c := w.checkpoints[s.tag]
+		// s.checkpoint is what the server has, and c.sent is what the node has last tried to write.
 		hasLatest := c != nil && s.checkpoint == c.sent
 		if !hasLatest || !g.hasAccepted(s.server) {
 			return nil
 		}
 		stop.Checkpoints[s.tag] = s.checkpoint
-		stop.coveredWrites = min(stop.coveredWrites, c.writes)
+		stop.coveredWrites = min(stop.coveredWrites, c.writes) // c.writes were made before c.sent.
 	}
 	return stop
 }
