@@ -113,7 +113,8 @@ func isChosenHere(name string) bool {
 // such a text.
 func isPlaceholder(secret string) bool {
 	secret = unquote(charset.Trim(secret))
-	return instruction.MatchString(secret) || changeMe.MatchString(secret) || inBrackets.MatchString(secret) || knownSample.MatchString(secret)
+	asksForChange := changeMe.MatchString(otherWord.ReplaceAllString(secret, "*"))
+	return asksForChange || instruction.MatchString(secret) || inBrackets.MatchString(secret) || knownSample.MatchString(secret)
 }
 
 // A random secret is very unlikely to match one of these patterns.
@@ -122,6 +123,8 @@ var (
 	instruction = regexp.MustCompile(`(?i)^(create|generate|set|put|enter|insert|your)([ _-][a-z\d.]+){2}`)
 	// "dev-secret-change-me", "pleaseChangeThis", "changeit", "replace_in_production"
 	changeMe = regexp.MustCompile(`(?i)(change|replace)[ _.-]*(me|this|it|(in|for|before)[ _.-]*prod)`)
+	// These words ask for no change, but changeMe would match "exchange-messages" and "replacement".
+	otherWord = regexp.MustCompile(`(?i)(ex|inter)change|replacement`)
 	// "<YOUR_JWT_SECRET_HERE>"
 	inBrackets = regexp.MustCompile(`^<[\pL\d_ ,.:/'()-]+>$`)
 	// These are the secrets in our manual and samples (see TestSecretsOfSamplesAreRefused), and the

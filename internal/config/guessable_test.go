@@ -65,7 +65,10 @@ func TestGuessableSecretsAreRefusedUnlessAllowed(t *testing.T) {
 
 func TestOrdinarySecretsAreAccepted(t *testing.T) {
 	t.Parallel()
-	for _, secret := range []string{"9f86d081884c7d659a2feaa0c55ad015", "setQ1-x_9$f86d081884c7==", "correct horse battery staple"} {
+	for _, secret := range []string{
+		"9f86d081884c7d659a2feaa0c55ad015", "setQ1-x_9$f86d081884c7==", "correct horse battery staple",
+		"exchange-messages-9f86d081884c7d65", "Interchange_IT_9f86d081884c7d65", "gravel replacement orbit lantern",
+	} {
 		c, err := config.Load(nil, []string{fmt.Sprintf(secretForms[0], secret), fmt.Sprintf(secretForms[3], secret), fmt.Sprintf(secretForms[5], secret)})
 		if warnings := c.AccessWarnings(); err != nil || len(warnings) > 0 {
 			t.Errorf("%q gives %v and the warnings %v, want neither", secret, err, warnings)
@@ -132,7 +135,7 @@ func TestSecretsOfSamplesAreRefused(t *testing.T) {
 
 	for _, usual := range []string{
 		"<YOUR_JWT_SECRET_HERE>", "<a long, random secret>", "dev-secret-change-me", "pleaseChangeThisSecret",
-		"SECRET_KEY_CHANGE_ME", "super.secret.changeit", "dev-secret-change-in-production",
+		"SECRET_KEY_CHANGE_ME", "super.secret.changeit", "dev-secret-change-in-production", "exchange-secret-change-me",
 	} {
 		found[usual] = "many a sample"
 	}
