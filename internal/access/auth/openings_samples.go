@@ -2,6 +2,10 @@ package auth
 
 import "gopush/internal/message"
 
+// Access.Openings finds out whether a change of settings lets more clients read the keys of a prefix.
+// It does not compare the settings themselves. It lets a few made-up clients ask for made-up keys,
+// under the old and under the new settings, and compares the answers.
+
 // sampleName serves as a made-up user ID, and as the end of a made-up key. No configured prefix
 // contains a zero byte, so a prefix followed by sampleName never matches a longer prefix.
 const sampleName = "\x00"
@@ -64,6 +68,7 @@ func (s sampleReader) gain(prefix string, before, after *Access) readability {
 		}
 	}
 
+	// Protocols differ in whether the setting "rules" applies to them, so try both kinds.
 	best := unreadable
 	for _, withRules := range [...]bool{false, true} {
 		q := Query{Key: key, User: s.user, Proof: s.proof, IsConnected: s.user != "", WithRules: withRules}

@@ -10,6 +10,13 @@ import (
 	"gopush/internal/store"
 )
 
+// A node may use a store that knows one of its secrets. Any other node is refused, with an error
+// that names an ID. If the operator puts that ID into the setting adopt_store, the node "adopts" the
+// store, and may use it after all.
+//
+// An identity is the store's own ID (Store.Identity). Outboxes are checked by the same code, and all
+// have the identity Outbox.
+
 // A Node describes a node that wants to use a store or an outbox.
 type Node struct {
 	Secrets []string
@@ -46,6 +53,7 @@ func (n Node) Check(identity string, items []store.Item) error {
 		return nil
 	}
 
+	// A part of an ID may match on purpose: the ID of a store also adopts the outbox in its place.
 	id := n.adoptionID(identity)
 	if strings.Contains(n.Adopts, id) {
 		return nil
@@ -63,8 +71,6 @@ func (n Node) Check(identity string, items []store.Item) error {
 //
 //	outbox   HASH, which is a hash of n.Place
 //	store    HASH-IDENTITY
-//
-// The ID of a store thus contains that of the outbox in the same place, and adopts both.
 func (n Node) adoptionID(identity string) string {
 	hash := fmt.Sprintf("%.8x", sha256.Sum256([]byte(n.Place)))
 	if identity == Outbox {
