@@ -9,6 +9,18 @@ import (
 // The ID of an unstored message is known only to the clients that received it. Two rules keep that
 // ID from being used again: it never exceeds the ID limit, and bucket.saveHighWater records it when
 // the channel is removed. The caller of each function in this file holds the bucket's lock.
+//
+// The ID depends on whether the key has receivers, which are its subscribers and the other nodes
+// that get its messages:
+//
+//	The key has                              The message gets        See
+//	no receivers                             the bucket's next ID    assignWithoutSubscribers
+//	receivers                                the key's next ID       assignClaimed
+//	receivers, and an append whose outcome   an ID below that        assignBelow
+//	is unknown                               of the append
+//
+// In the first case, the ID may be out of order for the key. The message is then marked with
+// isForPatternsOnly: it goes only to the subscribers of patterns, which never resume from an ID.
 
 // assignUnstored assigns an ID to p, whose message is unstored. "newest" is the key's highest ID.
 //
@@ -32,7 +44,7 @@ func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pending
 	return nil
 }
 
-// assignWithoutSubscribers assigns an ID to p, whose key has no subscribers.
+// assignWithoutSubscribers assigns an ID to p, whose key has no receivers.
 func (k *idClock) assignWithoutSubscribers(b *bucket, p *pendingPush, now time.Time) error {
 	id, isWithinLimit := k.nextID(now, b.lastID)
 	if isWithinLimit {
@@ -48,7 +60,7 @@ func (k *idClock) assignWithoutSubscribers(b *bucket, p *pendingPush, now time.T
 	return nil
 }
 
-// assignSubscribed assigns an ID to p, whose key has subscribers.
+// assignSubscribed assigns an ID to p, whose key has receivers.
 //
 // Suppose that the append of message 40 has an unknown outcome. If that message turns out to be
 // stored, the subscribers must still get it, and they get messages only in ID order. So p gets an
@@ -66,13 +78,13 @@ func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendi
 	return k.assignClaimed(b, c, newest, p, now)
 }
 
-// assignBelow gives p the next ID after "newest". It returns errNoIDBelowUnknown if that ID is not
+// assignBelow gives p the next ID after floor. It returns errNoIDBelowUnknown if that ID is not
 // below unknownID.
-func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
-	if alignID(newest+message.IDStep) >= unknownID {
+func (k *idClock) assignBelow(unknownID, floor int64, p *pendingPush) error {
+	if alignID(floor+message.IDStep) >= unknownID {
 		return errNoIDBelowUnknown
 	}
-	return k.assignAfter(newest, p)
+	return k.assignAfter(floor, p)
 }
 
 // hideOutOfOrder is called when a push has chosen the given ID. "waiting" holds the key's earlier

@@ -11,6 +11,13 @@ import (
 // chain of Prev: the client has message 4, but the next message names 8 as its predecessor. The
 // gateway finds such gaps between the messages that it sends. This file finds those at both ends of
 // the backlog, and those for which the store has lost the chain itself.
+//
+// For example, a client resumes after 4, and has missed 8, 12 and 16:
+//
+//	No longer exists   Sign                                           Result
+//	8, the oldest      the first message found has a Prev above 4     Page.Gap
+//	16, the newest     the store's newest message is below 16         Page.LacksLast
+//	the chain          the store's record of the key begins after 4   Page.Gap; see mayHaveLost
 
 // findGaps returns p with Gap or LacksLast set if the oldest or the newest missed message no longer
 // exists. It examines only a client's first page.
@@ -24,8 +31,8 @@ func (r *reader) findGaps(ctx context.Context, req resumeRequest, b readBounds, 
 		p.Gap = true
 		return p, nil
 	}
-	if p.Last {
-		return p, nil
+	if isOnlyPage := p.Last; isOnlyPage {
+		return p, nil // It has the newest missed message, or else newPage has set Gap.
 	}
 
 	// The newest missed message belongs to a later page, so look it up now.
@@ -38,7 +45,8 @@ func (r *reader) findGaps(ctx context.Context, req resumeRequest, b readBounds, 
 }
 
 // mayHaveLost reports whether the store may have lost messages above the ID "after", although no
-// Prev shows that. "found" has the first messages above that ID. b.Position is not used.
+// Prev shows that. "found" has the first messages above that ID, and b.Last is the key's last
+// stored ID. b.Position is not used.
 //
 // Suppose that the store has lost its data at the ID 40, so that b.Since is 40. A client that
 // resumes after 20 may have missed a message 24, of which no trace is left.
