@@ -8,6 +8,15 @@ import (
 	"gopush/internal/cluster/link"
 )
 
+// A takeover moves the keys of a crashed node before the registry has noticed the crash. A network
+// fault can look like a crash, so three checks must pass:
+//
+//  1. The peer's process seems to have ended: its connection was closed and new ones are refused,
+//     or another process answers at its address (suspects).
+//  2. The fault is not likely to be this node's own (mayBeIsolated). If no link is left, the store
+//     decides: each running process keeps writing its lease there, which takeovers.processes sees.
+//  3. All linked nodes find the same (othersAgree).
+
 // topicEnded is the inquiry whether the node that the query names has crashed. The answer is empty
 // unless the asked node agrees.
 const topicEnded = "ended"
@@ -16,7 +25,6 @@ const topicEnded = "ended"
 const evidenceBeats = 3
 
 // findCrash reports whether the peer of l has newly crashed, and returns the instance of its process.
-// This node must suspect the process, must trust its own view, and must have the other nodes' consent.
 func (o *takeovers) findCrash(ctx context.Context, l *link.Link) (instance string, hasCrashed bool) {
 	instance, isSuspected := o.suspects(l)
 	if !isSuspected || o.mayBeIsolated(l, instance) {
@@ -32,7 +40,7 @@ func (o *takeovers) suspects(l *link.Link) (instance string, ok bool) {
 	if !hasEnded {
 		return "", false
 	}
-	// A process is suspected only once.
+	// A process whose keys were taken over once is not suspected again.
 	if o.lastFrom(l.Name()).instance == instance {
 		return "", false
 	}

@@ -9,6 +9,19 @@ import (
 	"gopush/internal/cluster/link"
 )
 
+// Before a node joins, it collects a vote for each other node. Most votes follow from the state of
+// the link to that node:
+//
+//	The link                                     Vote
+//	is up, and the peer can dial this node       voteAccept
+//	works in one direction only                  voteNoInboundRoute or voteNoOutboundRoute
+//	is refused, as when secrets differ           voteRefuse
+//	is down, and nothing listens at the address  voteAbsent
+//	brings no answer for any other reason        voteSilent
+//
+// A vote also says whether its node has joined, and so owns keys. While such a node runs, the others
+// have no say (checkMayJoin). A node is excluded if nodes that own keys refuse it.
+
 // voters finds out whether the other nodes accept this one.
 type voters struct {
 	*localNode

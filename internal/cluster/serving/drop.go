@@ -23,8 +23,11 @@ func (l *Lease) watch(ctx context.Context) error {
 	if err := l.read(ctx); err != nil {
 		return err
 	}
+
+	// Each successful read adds one interval to the silence of all records.
+	timedOut := l.others.age(l.interval)
 	var wg sync.WaitGroup
-	for id, e := range l.others.age(l.interval) {
+	for id, e := range timedOut {
 		wg.Go(func() { l.dropUnlessExtended(ctx, id, e) })
 	}
 	wg.Wait()
@@ -52,7 +55,7 @@ func (l *Lease) mayBeExtended(ctx context.Context, id string, silent entry) bool
 	if silent.Yields {
 		return false
 	}
-	// It has ended, because this process holds its sockets.
+	// It has ended, because this process now has the same sockets on the same machine.
 	if silent.Place == l.cfg.Place {
 		return false
 	}
@@ -61,7 +64,8 @@ func (l *Lease) mayBeExtended(ctx context.Context, id string, silent entry) bool
 		return false
 	}
 	// It has most likely crashed, and without a cluster nobody can say otherwise.
-	if silent.isInherited && l.cfg.Ask == nil {
+	hasCluster := l.cfg.Ask != nil
+	if silent.isInherited && !hasCluster {
 		return false
 	}
 
@@ -101,9 +105,12 @@ func mayHaveMajority(silent entry, votes []vote) bool {
 	return supporters > opponents
 }
 
-// countUnknownVoters returns how many processes are known only to the silent process or only to this
-// one, which has asked the given number. For example, if the silent process asks four others and
-// this one has asked two, two more may support it.
+// countUnknownVoters returns a margin for the case that the two processes count different voters.
+// The silent one asks silent.Peers others, and this one has asked the given number. The difference
+// is in the silent process's favor either way:
+//
+//   - If it asks four, and this one two, it may have two more supporters.
+//   - If it asks two, and this one four, two opponents may have no say in its majority.
 func countUnknownVoters(silent entry, asked int) int {
 	if silent.isInherited {
 		return 0 // The record may be as old as recordLifetime, and its number long outdated.
