@@ -21,12 +21,14 @@ func (m *Message) StreamEntry() StreamEntry {
 // DecodeStreamEntry returns the entry for a message with the given encoded Meta, or ErrMeta. It
 // does not allocate if the Meta has only a StreamMark.
 func DecodeStreamEntry(id int64, encodedMeta, payload []byte) (StreamEntry, error) {
-	// A missing or malformed field has the kind 0. DecodeMeta then finds the error.
+	// The fast path is for a Meta with only a StreamMark, which is encoded as two fields: one with
+	// Kind and Before, and one with State. A missing or malformed field has the kind 0, and so is
+	// left to DecodeMeta.
 	firstKind, mark, rest, _ := cutMetaField(encodedMeta)
 	secondKind, state, rest, _ := cutMetaField(rest)
 	hasOnlyMark := firstKind == metaStream && secondKind == metaStreamState && len(rest) == 0
 	if kind, before, isValid := decodeStreamMark(mark); hasOnlyMark && isValid {
-		size := len(payload) + len(state)
+		size := len(payload) + len(state) // as in Message.Size
 		return StreamEntry{ID: id, Kind: kind, Before: before, Size: size, Payload: payload}, nil
 	}
 

@@ -1,8 +1,12 @@
 // Package lineage has the rules of [store.Versions] for the stores that run inside the node. The
 // scripts of the shared stores follow the same rules.
 //
-// A series consists of all versions of one message, and a run is a range of IDs whose messages were
-// all replaced. A key with versions has these rows, ordered by name. HASH identifies a series.
+// A new version of a message removes the old one from the store. The store must still know which
+// message an old ID stands for, and that the hole in the key's IDs is no loss. So it keeps series and
+// runs. A series consists of all versions of one message, and a run is a range of IDs whose messages
+// were all replaced.
+//
+// A key with versions has these rows, ordered by name. HASH identifies a series.
 //
 //	Name         Numbers
 //	a            the state of the key
@@ -65,16 +69,18 @@ func Replace(w Writer, e *store.Entry) bool {
 	s.pruneIfDue(w)
 
 	// An edit is refused if it was built from another version than the current one.
-	x := readSeries(w, &e.Message)
-	if e.Meta.IsEdit() && !e.Meta.FitsEdited(x.current) {
+	target := readSeries(w, &e.Message)
+	if e.Meta.IsEdit() && !e.Meta.FitsEdited(target.current) {
 		s.save(w) // Adopting and pruning may have changed it.
 		return false
 	}
 
-	addsChunk := x.isRowFull()
-	e.Replaced = s.supersede(w, x, &e.Message)
-	if addsChunk { // A series of signals forgets its old IDs, or it would grow without end.
-		forgetChunks(w, x.hash, store.SignalIDsFrom(&e.Message))
+	addsChunk := target.isRowFull()
+	e.Replaced = s.supersede(w, target, &e.Message)
+	if addsChunk {
+		// A signal is a message that only says that something has changed. A series of signals forgets
+		// its old IDs, or it would grow without end. Other series keep them all.
+		forgetChunks(w, target.hash, store.SignalIDsFrom(&e.Message))
 	}
 	s.save(w)
 	return true
@@ -84,7 +90,7 @@ func Replace(w Writer, e *store.Entry) bool {
 // ID. They can include versions that were stored without store.Entry.Replaces, as in data of 0.5.0. To
 // adopt such a version is to add it to its series, and to remove the message that it replaces.
 func (s *state) adoptUpTo(w Writer, last int64) {
-	if s.indexed >= last {
+	if s.indexed >= last { // All versions up to s.indexed are already in their series.
 		return
 	}
 
@@ -101,21 +107,21 @@ func (s *state) adoptUpTo(w Writer, last int64) {
 	s.indexed = last
 }
 
-// supersede makes m the current version of x, and returns the version that it has removed.
-func (s *state) supersede(w Writer, x series, m *message.Message) (removed store.Version) {
-	x.writeID(w, m)
-	if isNewSeries := x.row == nil; isNewSeries {
-		s.added++
+// supersede makes m the current version of target, and returns the version that it has removed.
+func (s *state) supersede(w Writer, target series, m *message.Message) (removed store.Version) {
+	target.writeID(w, m)
+	if isNewSeries := target.row == nil; isNewSeries {
+		s.added++ // The number of new series and runs tells when to prune outdated rows.
 	}
 	s.indexed = m.ID
 	s.expires = max(s.expires, m.Expires.UnixMilli())
 
-	if x.current == nil {
+	if target.current == nil {
 		return store.Version{}
 	}
-	w.DeleteMessage(x.current.ID)
-	s.addRun(w, store.Run{Before: x.current.Prev, Last: x.current.ID}, m.Prev)
-	return store.VersionOf(x.current)
+	w.DeleteMessage(target.current.ID)
+	s.addRun(w, store.Run{Before: target.current.Prev, Last: target.current.ID}, m.Prev)
+	return store.VersionOf(target.current)
 }
 
 // addRun stores a run, merged with the runs that it touches. For example, the run (20, 30] joins
