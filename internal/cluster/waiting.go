@@ -14,11 +14,12 @@ import (
 
 // A push whose owner cannot be reached waits until the owner is back or its key has a new one.
 //
-//	push ─> owner reachable, and no push to the key waits? ─ yes ─> hub or link ─> result
-//	          │ no                                ^                       │ the link broke
-//	          v                                   │                       │
-//	     waitingPushes ── the ring or a link has changed     <────────────┘
-//	          └─ time is up, the caller has left, or there is no room ─> ErrUnreachable
+//	Push    | Situation                                            | The push
+//	new     | its owner is reachable, and no push to its key waits | goes to the hub or a link
+//	new     | otherwise                                            | waits if it can (see wait)
+//	sent    | its link breaks                                      | waits, if it may be sent again
+//	waiting | its owner, old or new, becomes reachable             | goes to the hub or a link
+//	waiting | its time is up, or its caller has left               | fails with ErrUnreachable
 //
 // Waiting pushes are started in the order of their arrival, by a single goroutine.
 
@@ -109,18 +110,15 @@ func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch) (stillWaiting []*own
 		}
 		isReachable := !unreachable[p.owner]
 
-		switch err := k.findReasonToFail(p, isReachable, now); {
-		case err != nil:
-			posted |= k.release(p, err) // fails the pushes
-		case isReachable:
-			posted |= k.release(p, nil) // starts them
-		default:
+		reasonToFail := k.findReasonToFail(p, isReachable, now)
+		if reasonToFail == nil && !isReachable {
 			p.noteWait()
 			stillWaiting = append(stillWaiting, p)
 			continue
 		}
 
-		if k.IsFull() { // The hub must drain before it gets the next batch.
+		posted |= k.release(p, reasonToFail) // Without a reason to fail, this starts the pushes.
+		if k.IsFull() {                      // The hub must drain before it gets the next batch.
 			k.Flush(posted)
 			k.AwaitRoom()
 		}
@@ -133,7 +131,7 @@ func (k *Keys) releaseWaiting(v *view, queue []*ownerBatch) (stillWaiting []*own
 
 // findReasonToFail returns the error with which the waiting batch p must fail now, or nil.
 func (k *Keys) findReasonToFail(p *ownerBatch, isOwnerReachable bool, now time.Time) error {
-	if err := k.refusalError(); err != nil {
+	if err := k.refusalError(); err != nil { // The other nodes do not admit this one.
 		return err
 	}
 	hasTimedOut := !isOwnerReachable && now.Sub(p.started) >= k.topology.maxPushWait
