@@ -24,8 +24,11 @@ type header struct {
 }
 
 // parseHeader parses the frame header at the start of buf. It returns an error as soon as the
-// available bytes show that the header is invalid, even if the header is incomplete. The
-// parameters "part" and "deflate" are those of Next.
+// available bytes show that the header is invalid, even if the header is incomplete. If it
+// needs more bytes, it returns no error, and h.size is 0.
+//
+// The parameter "part" holds the fragments of an unfinished message, or is nil. The parameter
+// "deflate" says whether compression was negotiated.
 func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header, err error) {
 	if len(buf) < 2 {
 		return h, nil
@@ -43,9 +46,13 @@ func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header
 	}
 
 	length, lengthEnd, err := parseLength(buf)
-	if lengthEnd == 0 {
+	if err != nil {
 		return h, err
 	}
+	if lengthEnd == 0 {
+		return h, nil // The length is incomplete.
+	}
+
 	room := p.MaxMessage - part.received()
 	switch {
 	case length <= room, h.op.isControl(): // A control frame is no part of a message.
@@ -63,6 +70,7 @@ func (p *Parser) parseHeader(buf []byte, part *Assembly, deflate bool) (h header
 	case len(buf) >= lengthEnd+maskBytes:
 		h.size = lengthEnd + maskBytes
 		copy(h.mask[:], buf[lengthEnd:])
+	default: // The masking key is incomplete, so h.size stays 0.
 	}
 	return h, nil
 }
