@@ -7,7 +7,8 @@ package channel
 // need them. In a cold channel, that is the ID after which the listeners began.
 func (c *Channel) cursor() int64 {
 	if c.state.has(loaded) {
-		// This is lastStored, unless a relay has moved its mark back to where its feed begins.
+		// This is normally lastStored, because only unstored messages lie between it and highWater. But
+		// a relay may have moved highWater back to where its feed begins, and then lacks the rest.
 		return min(c.lastStored, c.highWater)
 	}
 	return c.highWater
@@ -32,7 +33,7 @@ func (e *emitter) skipTo(c *Channel, id int64) (touched SinkSet) {
 func (e *emitter) setCursor(c *Channel, id int64) {
 	if !c.state.has(loaded) {
 		e.wakeReads(c, id) // A cold channel does not know how far its blocking reads have got.
-		c.lastStored = id
+		c.lastStored = id  // The old value is not valid, so it must not win below.
 		c.state |= loaded
 	}
 	c.lastStored = max(c.lastStored, id)
@@ -50,6 +51,9 @@ func (e *emitter) markLoaded(c *Channel, last int64) {
 // this node has not noticed, so that the subscribers of the cold channel c still need it. A node
 // cannot be sure that it is alone on a shared store, because the other instance of a deploy may
 // return from an outage at any moment.
+//
+// An ID that the subscribers lack counts as such a message, unless XADD may have chosen it, or it
+// only marks a loss.
 func (h *Hub) mayBeUnnoticed(c *Channel, id int64) bool {
 	if h.shared == nil || c.receivers() == 0 || !c.lacks(id) {
 		return false
@@ -66,5 +70,6 @@ func (h *Hub) mayBeUnnoticed(c *Channel, id int64) bool {
 
 	// After a loss, the store reports the ID of the loss as the last ID of older keys. That is no
 	// message.
-	return id > h.shared.Created()
+	lastLoss := h.shared.Created() // or the store's creation, if it has lost nothing
+	return id > lastLoss
 }

@@ -4,12 +4,20 @@ import "context"
 
 // readMissed emits the key's stored messages above the ID "from". Either another node has appended
 // them, or this node did and got no confirmation. If some no longer exist, the subscribers are
-// disconnected. For isConclusive, see isReadConclusive.
+// disconnected. The steps are:
+//
+//  1. Read pages and emit their messages, until a page is empty.
+//  2. Read the key's last ID. If it is new and above those messages, go back to step 1.
+//  3. Move the cursor to that ID (finishReadMissed).
+//
+// isConclusive means that no delayed append can reach the store any more. A message in doubt that
+// this read does not find was then never stored.
 //
 // It is the lighter form of loader.sync that follows an append. It suits a channel that knew the
 // key's last stored ID before that append, and it does not merge a feed with what it reads.
 func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64, isConclusive bool) error {
-	// After an unknown outcome, the messages are taken to be this node's own.
+	// After an unknown outcome, the messages are taken to be this node's own. That matters to
+	// pattern subscribers, which get a message only from the node that has appended it.
 	at.bucket.mu.Lock()
 	isOwnAppend := at.channel.state.has(outcomeUnknown)
 	at.bucket.mu.Unlock()
@@ -33,7 +41,9 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 			continue
 		}
 
-		record := h.reader.recordOf(ctx, info, nil, readTo > 0)
+		// If a key that had messages now looks new, recordOf checks whether the store has had a loss.
+		hadMessages := readTo > 0
+		record := h.reader.recordOf(ctx, info, nil, hadMessages)
 		h.Flush(l.finishReadMissed(h, at, record, isConclusive))
 		return nil
 	}
@@ -59,12 +69,13 @@ func (l *loader) finishReadMissed(h *Hub, at location, record keyRecord, isConcl
 	defer at.bucket.mu.Unlock()
 
 	c := at.channel
-	// The message in doubt may have been stored, and then lost unread with the record.
+	// If the store has lost the key's data, the read proves nothing: the message in doubt may have
+	// been stored before the loss. The subscribers must then resume, to get a gap notice.
 	if c.state.has(outcomeUnknown) && l.isRecordLost(h, c, record) {
 		touched = h.emitter.disconnectForGap(c)
 	}
 	touched |= h.emitter.skipTo(c, record.last)
-	c.lastStored = record.last // The store may have gone back.
+	c.lastStored = record.last // skipTo only raises it, but it is lower after a loss.
 	if isConclusive {
 		c.resolveUnknown()
 	}

@@ -7,6 +7,15 @@ import (
 	"gopush/internal/message"
 )
 
+// A resuming client gets its missed messages from the store, and newer ones from its subscription:
+//
+//	                   after                   last                      upTo
+//	─────────────────────┼──────────────────────┼─────────────────────────┼─────────────────> IDs
+//	the client has these │ the pages have these │ none of these is stored │ these are posted
+//
+// The client sends "after", and the other two IDs are the readBounds. If "last" is above "after", the
+// client has missed a message. An empty page then means a gap, because that message no longer exists.
+
 // pageMessages is the maximum number of messages on a Page. It is needed besides pageBytes, because
 // each message takes memory in addition to its payload.
 const pageMessages = 1024
@@ -57,6 +66,7 @@ type resumeRequest struct {
 // also checks whether messages after that ID have expired or were lost by the store.
 func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Page, error) {
 	if h.isRemote(key) {
+		// A relay must first know after which ID its subscribers get the owner's messages.
 		if err := h.Load(ctx, key); err != nil {
 			return Page{}, err
 		}
@@ -77,6 +87,8 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 		return Page{}, err
 	}
 
+	// A page is overtaken if a newer version has just replaced the last missed message. It shows a gap
+	// although nothing is lost, so it is read again, including that version.
 	isOvertaken, err := h.isOvertaken(ctx, key, bounds.last, &p)
 	if err != nil {
 		return Page{}, err

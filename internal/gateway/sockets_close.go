@@ -11,8 +11,14 @@ import (
 	"gopush/internal/gateway/poll"
 )
 
-// Waiting frees none of the memory that stalled clients hold, so the socketBudget closes them if
-// they leave too little for the others. This is case 3 of the rule in sender_limits.go.
+// A client is stalled if its output does not advance: either its program does not read, or its machine
+// is silent. That output holds two kinds of memory, each with its own limit:
+//
+//	busySocket.bytes    in the kernel's socket buffer   socketBudget.Limit
+//	busySocket.queued   in the connection's queue       max_memory_bytes
+//
+// Waiting frees none of it, so the socketBudget closes stalled clients if they leave too little for
+// the others. This is case 3 of the rule in sender_limits.go.
 
 // briefStall is the time after which a client whose program does not read counts as stalled. A
 // silent client, which acknowledges nothing, gets maxStall instead. It may only have lost its
@@ -45,7 +51,7 @@ func hasStoppedReading(p poll.Progress) bool { return p.IsBlocked && p.Stalled >
 //
 // Catch-ups can wait longer than pushes, so they give a client more time to read again.
 func (sb *socketBudget) closeStalled(ctx context.Context) {
-	if !sb.IsShort() {
+	if !sb.IsShort() { // No output has had to wait for the kernel's memory recently.
 		return
 	}
 
@@ -57,7 +63,7 @@ func (sb *socketBudget) closeStalled(ctx context.Context) {
 		return
 	}
 
-	var held, queued int64
+	var held, queued int64 // what the kept clients have in the kernel, and in their queues
 	for _, s := range sb.findStalled(ctx) {
 		fillsSockets := held+s.bytes > maxHeld
 		fillsQueues := queued+s.queued > maxQueued
@@ -93,7 +99,9 @@ func (sb *socketBudget) findStalled(ctx context.Context) []busySocket {
 		}
 
 		s.stalled = p.Stalled
-		if s.loop != nil { // This function then runs on that loop, so it may read the connection.
+		// A socket of net/http has no loop and no queue. For any other, this function runs on the
+		// socket's loop, so it may read the connection.
+		if s.loop != nil {
 			s.queued = int64(s.loop.conns.At(s.conn.index).out.memoryShare())
 		}
 		mu.Lock()

@@ -6,21 +6,30 @@ import (
 )
 
 // The methods in this file ask Decide about variants of a query: what could the same client do
-// after subscribing, on another protocol, or with a token?
+// after subscribing, on another protocol, or with a token? Protocols differ in one way:
+// the setting "rules" applies only to those whose clients identify themselves once per connection
+// (Query.WithRules).
 
 // MayResume reports whether a subscription may begin with stored messages. The query describes the
 // subscriber, and its Action is ignored. The parameter "isRequested" means that the client has
 // made the subscription itself and has asked to resume. The override is the value of force_recovery
 // in the subscription's token or in the answer of a hook, or nil.
+//
+//	Override     | Namespace       | The subscription may resume
+//	true         | any             | always
+//	nil or false | ResumeDefault   | unless the operator has closed the history to the client
+//	nil          | ResumeAlways    | always
+//	false        | ResumeAlways    | as with ResumeHistory
+//	nil or false | ResumeRequested | on request
+//	nil or false | ResumeHistory   | on request, if the client may read the history
 func (a *Access) MayResume(q Query, isRequested bool, override *bool) bool {
-	// A backend can turn resuming on, whatever the namespace says.
 	if override != nil && *override {
 		return true
 	}
 
-	// The override "false" only undoes ResumeAlways.
 	mode := a.Namespaces.For(q.Key).Resume
-	if mode == namespace.ResumeAlways && override != nil {
+	isTurnedOff := override != nil && !*override
+	if mode == namespace.ResumeAlways && isTurnedOff {
 		mode = namespace.ResumeHistory
 	}
 
@@ -30,7 +39,6 @@ func (a *Access) MayResume(q Query, isRequested bool, override *bool) bool {
 
 	switch mode {
 	case namespace.ResumeDefault:
-		// Every subscriber may resume, unless the operator has chosen who may read the history.
 		isHistoryChosen := a.permissionFor(history).LimitsResume
 		return !isHistoryChosen || a.Decide(history) == Allowed
 	case namespace.ResumeAlways:
@@ -44,7 +52,7 @@ func (a *Access) MayResume(q Query, isRequested bool, override *bool) bool {
 
 // DecideAnyProtocol decides whether the client of q could subscribe with at least one protocol. It
 // therefore considers the setting "rules", and the personal key to which the node itself subscribes
-// a client.
+// a client, unless that key is sealed: closed to all clients.
 func (a *Access) DecideAnyProtocol(q Query) Verdict {
 	if a.isForOwnPersonalKey(q) && !a.IsSealed(q.Key) {
 		return Allowed
@@ -57,7 +65,7 @@ func (a *Access) DecideAnyProtocol(q Query) Verdict {
 func (a *Access) decideWithOrWithoutRules(q Query) Verdict {
 	withRules := q
 	withRules.WithRules = true
-	return max(a.Decide(q), a.Decide(withRules))
+	return max(a.Decide(q), a.Decide(withRules)) // A higher Verdict allows more.
 }
 
 // isForOwnPersonalKey reports whether the client of q has proved that it is the user whom the node

@@ -17,6 +17,11 @@ import (
 
 // A verifier checks tokens with one group of settings, such as jwt or subscription_jwt: their
 // signing keys, issuer and audience. It is safe for concurrent use.
+//
+// A connection outlives the check of its token, and the settings may change meanwhile. So the verifier
+// gives each origin of tokens (a signing key, algorithm, issuer and audience) a number, the Signer,
+// which the connection keeps. When the settings no longer accept an origin, its Signer is withdrawn,
+// and with it all its tokens.
 type verifier struct {
 	// newVerifier sets these fields, and they never change.
 	now        func() time.Time
@@ -42,7 +47,8 @@ func newVerifier(cfg JWTConfig, signerBase message.Signer) *verifier {
 	}
 }
 
-// verify checks the signature of a token, and its claims nbf, iat, iss and aud.
+// verify checks the signature of a token, and its claims nbf, iat, iss and aud. It does not check
+// whether the token has expired.
 func (v *verifier) verify(ctx context.Context, token string) (*claims, message.Signer, error) {
 	t, err := parseJWS(token)
 	if err != nil {
@@ -66,6 +72,7 @@ func (v *verifier) verify(ctx context.Context, token string) (*claims, message.S
 		return nil, 0, err
 	}
 
+	// Only an accepted issuer and audience get a Signer, so this checks iss and aud.
 	signer, err := v.findSigner(&origin{key: key.Fingerprint, algorithm: t.algorithm, issuer: string(c.Issuer), audience: c.Audience})
 	if err != nil {
 		return nil, 0, err

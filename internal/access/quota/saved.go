@@ -13,11 +13,15 @@ import (
 	"gopush/internal/store/itemlog"
 )
 
-// The ledger is stored in these sets:
+// The ledger estimates each owner's bytes from a random sample of the stored objects (ledger.go). The
+// nodes share it through these sets of items:
 //
 //	set            name                                         value
 //	quota:samples  time of the sample in Unix milliseconds, ID  the sample as JSON
 //	quota:salt     none                                         ledger.salt
+//
+// Names begin with the time, so that a node can read only the recent samples. The salt makes all nodes
+// sample the same objects.
 const (
 	sampleSet = "quota:samples"
 	saltSet   = "quota:salt"
@@ -42,6 +46,7 @@ func decodeSample(it *store.Item) *sample {
 	if len(it.Name) != timeBytes+len(s.id) || json.Unmarshal(it.Value, s) != nil {
 		return nil
 	}
+	// A sample stands for Weight bytes, which include the Bytes of its own object.
 	hasValidSizes := 0 < s.Bytes && s.Bytes <= s.Weight && s.Weight <= maxWeight
 	if !hasValidSizes {
 		return nil
@@ -93,6 +98,7 @@ func (l *Limiter) ForgetUser(ctx context.Context, user string) error {
 		maps.DeleteFunc(samples, func(_ sampleID, s *sample) bool { return s.Owner.User == user })
 	})
 
+	// RemoveDurably may call the function twice, so that a failover cannot bring the samples back.
 	_, err := store.RemoveDurably(ctx, l.cfg.Store, sampleSet, func() (int, error) {
 		stored, err := readSamples(ctx, l.cfg.Store, "")
 		if err != nil {

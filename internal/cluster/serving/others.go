@@ -16,7 +16,8 @@ func (l *Lease) Others(ctx context.Context) (others []cluster.Process, isComplet
 	return l.others.all(), isComplete
 }
 
-// Active implements cluster.Processes.
+// Active implements cluster.Processes. It returns the other processes that have written their records
+// within half their timeout. While the store fails, this process cannot see that, and returns none.
 func (l *Lease) Active() []cluster.Process {
 	if l.storeErr.Load() != nil {
 		return nil
@@ -24,13 +25,14 @@ func (l *Lease) Active() []cluster.Process {
 	return l.others.processes((*entry).isActive)
 }
 
-// ActiveSince implements cluster.Processes.
+// ActiveSince implements cluster.Processes. It returns the other processes that are known to have
+// written their records after t.
 func (l *Lease) ActiveSince(t time.Time) []cluster.Process {
 	return l.others.processes(func(e *entry) bool { return e.writtenAfter.After(t) })
 }
 
-// HasOtherRules reports whether another process has recorded rules that differ from the result of
-// Config.Rules. It does not block.
+// HasOtherRules reports whether the record of another process has other rules than this process. The
+// rules are a text for the settings on which all should agree (Config.Rules). It does not block.
 func (l *Lease) HasOtherRules() bool {
 	own := l.rules()
 	return l.others.contains(func(e *entry) bool { return e.Rules != own })
@@ -43,7 +45,8 @@ func (l *Lease) rules() string {
 	return l.cfg.Rules()
 }
 
-// compareRules calls Config.OnOtherRules if a record that was just written has other rules.
+// compareRules calls Config.OnOtherRules for each record with other rules. It gets the records that
+// other processes have written since the previous read.
 func (l *Lease) compareRules(written []record) {
 	for _, r := range written {
 		if l.cfg.OnOtherRules != nil && r.Rules != l.rules() {

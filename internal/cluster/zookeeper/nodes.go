@@ -7,7 +7,12 @@ import (
 	"gopush/internal/cluster/registry"
 )
 
-// nodes reads the serving nodes.
+// nodes reads the serving nodes from these znodes:
+//
+//	root/NODE/0000000007   the oldest valid process of NODE, which serves
+//	root/NODE/0000000009   a later process with the same name, which stands by
+//
+// s.dir returns the cached children of a znode, and s.list brings them up to date and watches them.
 func (s *session) nodes() (nodes []cluster.Node, err error) {
 	root := s.dir(s.r.root)
 	if err := s.list(root); err != nil {
@@ -39,7 +44,8 @@ func (s *session) nodes() (nodes []cluster.Node, err error) {
 	return nodes, nil
 }
 
-// dropRemovedNodes drops the caches of nodes that no longer exist.
+// dropRemovedNodes drops the caches of other nodes that no longer exist. This node's own cache
+// stays, because its registration uses it too.
 func (s *session) dropRemovedNodes(root *dir) {
 	for p := range s.dirs {
 		isOtherNode := path.Dir(p) == root.path && p != s.r.node.dir
@@ -50,7 +56,7 @@ func (s *session) dropRemovedNodes(root *dir) {
 }
 
 // servingNode returns the node that the first valid child of d describes, or false if there is
-// none.
+// none. The children are sorted by their sequence numbers, so the first is the oldest.
 func (s *session) servingNode(d *dir) (cluster.Node, bool, error) {
 	for _, name := range d.children {
 		c, exists, err := s.read(d, name)

@@ -5,6 +5,15 @@ import (
 	"time"
 )
 
+// Messages expire or are trimmed without a change to the rows that describe their versions, so
+// outdated rows pile up. This file removes them. In the example of the package comment:
+//
+//	Row                    Describes                          Outdated when
+//	r 30     20            a run of replaced IDs, up to 30    40 is gone, whose Prev names 30
+//	s price  10 10 30 40   a series, the versions of "price"  40 is gone, its current version
+//
+// A long series keeps its older IDs in further rows, its chunks. They are removed with the series.
+
 // Each time pruneInterval rows have been added to a key, a replacement examines up to pruneRows
 // runs and as many series. So outdated rows are removed faster than new rows are added, and no
 // commit takes long.
@@ -13,10 +22,7 @@ const (
 	pruneRows     = 3 * pruneInterval
 )
 
-// pruneIfDue removes some of the rows that are no longer needed:
-//   - A series is outdated when its current version is gone.
-//   - A run is outdated when the message after it is gone, because only that message names the run
-//     in Prev. Runs up to s.adopted are kept; see store.Lineage.Adopted.
+// pruneIfDue removes some of the outdated rows. Each call continues where the previous one stopped.
 func (s *state) pruneIfDue(w Writer) {
 	if s.added < pruneInterval {
 		return
@@ -41,6 +47,8 @@ func (s *state) pruneRuns(w Writer) {
 	s.runCursor = next
 	for _, name := range names {
 		last := decodeID(name[len(runPrefix):])
+		// Up to s.adopted, a missing successor proves nothing, because it may have been replaced
+		// without the store's knowledge; see store.Lineage.Adopted.
 		if last > s.adopted && !hasSuccessor(w, last) {
 			w.DeleteRow(name)
 		}
@@ -51,15 +59,16 @@ func (s *state) pruneRuns(w Writer) {
 const maxForgottenChunks = 512
 
 // forgetChunks removes the chunks of a series that have only IDs below the given one. It keeps the
-// first chunk, from which Export takes the ID with which the series begins. The argument "below" is a
-// result of store.SignalIDsFrom.
+// first chunk, from which Export takes the ID with which the series begins. The argument "hash"
+// identifies the series, and "below" is the lowest ID that it must keep (store.SignalIDsFrom).
 func forgetChunks(w Writer, hash string, below int64) {
 	if below == 0 {
 		return // The series keeps all its IDs.
 	}
 	var names []string
 	for name, ids := range w.Rows(chunkPrefix+hash, "") {
-		if lastOf(ids) >= below || len(names) > maxForgottenChunks {
+		isNeeded := lastOf(ids) >= below // Later chunks have higher IDs, so they are needed too.
+		if isNeeded || len(names) > maxForgottenChunks {
 			break
 		}
 		names = append(names, name)

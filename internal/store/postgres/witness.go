@@ -7,7 +7,12 @@ import (
 )
 
 // After a failover, a node tells the new server which commits it must have. If one is missing, the server
-// records a loss.
+// records a loss. The node names its commits in two ways:
+//
+//   - By term and number. A term is a period in which one server process holds the data. A sequence
+//     numbers the commits.
+//   - By transaction ID (xid). A number reaches the WAL before its commit does, so only the ID shows
+//     that the transaction has committed on the new server.
 //
 // A switchover is a planned failover: the primary is shut down, and a standby is promoted. An
 // asynchronous standby cannot know whether it got everything, so it assumes a loss unless all nodes
@@ -60,7 +65,7 @@ type testimony struct {
 	node    string  // see witness.node
 	term    string  // of the latest commit
 	number  int64   // of the latest commit
-	highest int64   // an upper bound for the message IDs that this node has assigned
+	highest int64   // an upper bound for the IDs that this node has assigned; a loss must cover it
 	xids    []int64 // the transactions of witness.recent
 	sawEnd  bool    // see witness.sawEnd
 }

@@ -10,6 +10,12 @@ import (
 	"github.com/redis/rueidis"
 )
 
+// This file decides whether a restart or failover of Redis has lost data. It uses these terms:
+//
+//   - A shard is the data of one master, and a survey lists the shards whose servers have answered.
+//   - The term is an entry in Redis. It names the servers that have been checked, and the latest loss.
+//   - A checkpoint is a number that a node keeps raising in each shard, to recognize older data.
+//
 // The data of a changed server cannot show that it is complete. So each node looks for its own
 // latest writes (see witness). If it finds them, it confirms the server, in a Redis hash that the other
 // nodes read. A server that is not confirmed by all nodes after a few seconds is judged without them:
@@ -20,6 +26,9 @@ import (
 //	the only node finds the checkpoints of its last stop            no loss
 //	some node stays silent, and Redis is set up to lose nothing     no loss
 //	some node stays silent otherwise, or no node was running        a loss, as a precaution
+//
+// The guard first calls confirm, and then judge. That gets a finding for each shard from examine, which
+// leaves the changed servers to consultNodes, and combines the findings into one verdict.
 
 var confirmScript = newScript("allow-oom", false, []string{"poll", "confirm"})
 
@@ -196,7 +205,7 @@ func (g *guard) isAddedShard(ctx context.Context, m *masterState, stored term) b
 // isMeantToKeepWrites reports whether Redis is configured so that it normally loses no writes in
 // the kind of restart or failover that has made m a master.
 func (g *guard) isMeantToKeepWrites(m *masterState) bool {
-	if m.promotion != "" {
+	if wasReplica := m.promotion != ""; wasReplica {
 		return g.redis.waitsForReplicas()
 	}
 	return m.hasAppendOnlyFile
@@ -232,7 +241,8 @@ func (c confirmations) byAll(m *masterState) bool {
 }
 
 // confirm tells the other nodes that the masters of the survey have all writes of this node, and
-// returns what all nodes have confirmed. It also updates g.isAlone.
+// returns what all nodes have confirmed. It also updates g.isAlone. The caller must have checked that
+// no write is missing.
 func (g *guard) confirm(ctx context.Context, shards survey) confirmations {
 	masters := slices.DeleteFunc(slices.Clone(shards), func(s shard) bool { return s.server.isReplica })
 	if len(masters.servers()) == 0 {
@@ -242,6 +252,8 @@ func (g *guard) confirm(ctx context.Context, shards survey) confirmations {
 	// left. Only then may the script forget those nodes.
 	isSteady := masters.isComplete() && slices.Equal(masters.servers(), g.ownTerm().servers)
 	name := g.keyspace.witnessesName()
+
+	// The digest identifies the previous reply, so that Redis need not send it again.
 	reply, err := g.confirmPoll.run(func(digest string) (rueidis.RedisMessage, error) {
 		return g.redis.runUnchecked(ctx, confirmScript, name, g.witness.name, masters.servers().String(), formatBool(isSteady), digest).ToMessage()
 	})

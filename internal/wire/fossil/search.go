@@ -2,10 +2,17 @@ package fossil
 
 import "github.com/centrifugal/fdelta"
 
+// A patch turns the base, the previous payload, into the target. A match is a part of the target that
+// the patch can copy from the base. It begins at the offset "at" in the target, and "from" in the base.
+//
 // For each byte of the target, package fdelta tries the blocks of the base that have the same hash,
 // up to 250 of them. A block has 16 bytes, and anybody can construct blocks with the same hash. So
 // an untrusted or large target is searched in pieces, each in a small window of the base. The size
 // of the window limits the number of blocks.
+//
+//	target   | common prefix | piece | piece | piece | common suffix |
+//	base     | common prefix |   |---- window ---|   | common suffix |
+//	                             around the expected place of the second piece
 const (
 	maxFullSearch = 128 << 10 // the largest payload, in bytes, that is searched as a whole
 	pieceBytes    = 256
