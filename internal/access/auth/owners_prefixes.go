@@ -7,10 +7,11 @@ import (
 	"strings"
 )
 
-// The methods in this file tell who owns the keys of each configured prefix. They find that out by
-// passing a made-up key with the prefix to OwnerOf.
+// The owner of a key is the one user to whom it belongs. The methods in this file tell whether the
+// keys of each configured prefix have owners, by passing a made-up key with the prefix to OwnerOf.
 
 // sampleSuffix turns a prefix into a key that has the policy of this prefix, and names one user.
+// sampleName is a zero byte, which keeps the key from matching a longer prefix.
 const sampleSuffix = sampleName + "#user"
 
 // OwnershipRules returns a text that changes whenever a change of settings may change the results
@@ -40,12 +41,15 @@ func (a *Access) OwnershipRules() string {
 
 // KeptPrefixes returns the prefixes with the setting require_owner whose keys an erasure keeps,
 // even if they name only the erased user. It omits a prefix that begins with a returned one.
+//
+// The setting only makes a key name a user. For example, "chat:#ada" satisfies it. But if other
+// users may subscribe to that key too, it does not belong to ada, and outlives her erasure.
 func (a *Access) KeptPrefixes() (prefixes []string) {
 	for prefix, policy := range a.Namespaces.All() {
 		key := prefix + sampleSuffix
 		owner, _ := a.OwnerOf(key)
-		// The key passes require_owner, because it names a user, but it does not belong to that user.
-		isKept := policy.RequiresOwner && owner == "" && !a.LacksOwner(key)
+		namesUser := !a.LacksOwner(key)
+		isKept := policy.RequiresOwner && namesUser && owner == ""
 		if isKept && !hasAnyPrefix(prefix, prefixes) {
 			prefixes = append(prefixes, prefix)
 		}

@@ -8,8 +8,14 @@ import (
 )
 
 // This file turns a grant.Request into an auth.Query for each right that it needs. Package auth
-// knows the settings. The rules here add what only the request knows: whether its client is listed,
-// and what kind of caller that is (r.Rules, whose values the package comment explains).
+// knows the settings. The rules here add what only the request knows:
+//
+//   - whether its client is listed, which means that a backend has chosen it as a subscriber, and
+//   - what kind of caller that is (r.Rules, whose values the package comment explains).
+//
+// Verdicts are ordered, and a request gets the lowest verdict of its actions:
+//
+//	Denied < NeedsToken < AskBackend < Allowed
 
 // rights has the right that each auth.Action needs.
 var rights = [...]grant.Rights{
@@ -30,7 +36,8 @@ func (a *Authority) Verdict(r grant.Request) auth.Verdict {
 	return verdict
 }
 
-// UsesToken reports whether a token for the key would change any verdict for the client of r.
+// UsesToken reports whether a token for the key would change any verdict for the client of r. That
+// includes a stranger: a client without a credential that reaches a local-only node through a proxy.
 func (a *Authority) UsesToken(r grant.Request) bool {
 	return a.isStranger(&r) || a.Access().UsesToken(queryOf(&r, auth.Subscribe))
 }
@@ -127,7 +134,8 @@ func decideByNamespace(access *auth.Access, r *grant.Request, q auth.Query) auth
 //
 // An answer of the subscribe hook can outlive the rule that asked for it. For example, a reload may
 // change subscribe = "backend" to "token", and the answer must then not pass for a token. Such an
-// outdated answer says only who the client is.
+// outdated answer says only who the client is. This applies only to new access: the answer of a
+// client that is subscribed already keeps its worth.
 func validProof(access *auth.Access, q auth.Query) message.Proof {
 	isAnswer := q.Proof == message.BackendProof
 	if !isAnswer || q.IsSubscribed {

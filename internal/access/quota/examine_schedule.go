@@ -9,8 +9,13 @@ import (
 	"gopush/internal/message"
 )
 
-// Examining a sample costs a call of the store, so this file chooses the few samples that
-// keeper.examine looks up in one syncInterval.
+// A sample is a stored object, such as a message, that stands for many similar ones. Its owner is
+// charged for all of them until the object is gone. Nobody reports that, so the keeper examines the
+// sample from time to time: it looks for the object at the sample's Place, whose Form says what
+// kind of thing to look for.
+//
+// Each look costs a call of the store, so this file chooses the few samples for one round of
+// keeper.examine, which runs once in each syncInterval.
 
 const (
 	// These are the longest times between two looks at one sample; see keeper.isDue.

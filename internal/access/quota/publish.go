@@ -8,6 +8,16 @@ import (
 	"gopush/internal/message"
 )
 
+// A publish takes two steps:
+//
+//  1. admit decides. It checks the client's rates, the free space, and the client's share of that
+//     space. It counts an accepted message against the rates and the free space.
+//  2. chargePublish tells the ledger what the message adds to the store. Later checks of the share
+//     rely on that.
+//
+// Even an unstored message takes space in a shared store: the claim, with which a node registers as
+// the owner of the key.
+
 // Publish is a message that a client wants to publish.
 type Publish struct {
 	User    string       // empty for an anonymous client
