@@ -18,6 +18,12 @@ import (
 // suspects no other process up to that ID. To remember this after a restart, the node also saves
 // one ID in the store, the bound, which is at or above the chosen IDs of all buckets.
 //
+//	a push ──> bucket.lastChosen of its key
+//	       └─> idClock.highestChosen ─ saveChosen ─> the bound in the store
+//	a start:   the bound ─ loadChosen ─> bucket.lastChosen of all buckets
+//
+// idClock.savedChosen is the node's copy of the bound.
+//
 // This has two weaknesses:
 //   - Pushes do not wait until the bound is saved. If the node crashes first, a new subscriber may
 //     get messages that were pushed before it subscribed.
@@ -39,6 +45,7 @@ func (k *idClock) noteChosen(b *bucket, id int64) {
 }
 
 // loadChosen reads the bound that earlier processes have saved in s, and makes saveChosen use s.
+// The hub then initializes its buckets with k.savedChosen.
 func (k *idClock) loadChosen(ctx context.Context, s store.Items) error {
 	items, err := s.GetItems(ctx, chosenSet, []string{""})
 	if err != nil {

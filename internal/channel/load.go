@@ -101,17 +101,21 @@ func (b *bucket) endLoad(key string) {
 // below that ID, they need the messages in between, so a loader reads those instead. The caller
 // holds the bucket's lock, and must wake the loaders.
 func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
-	listenersLackMessages := c.listeners() > 0 && last > c.highWater
+	isRelay := c.state.has(relayed)
 
-	if c.state.has(relayed) {
-		r.setPosition(h, c, last) // This requests the read for a relay.
-	} else if listenersLackMessages {
-		h.loader.requestSync(c)
+	if listenersLackMessages := c.listeners() > 0 && last > c.highWater; listenersLackMessages {
+		if isRelay {
+			r.setPosition(h, c, last) // This calls requestSync too.
+		} else {
+			h.loader.requestSync(c)
+		}
+		return
 	}
 
-	if !listenersLackMessages {
-		h.emitter.markLoaded(c, last)
+	if isRelay {
+		r.setPosition(h, c, last)
 	}
+	h.emitter.markLoaded(c, last)
 }
 
 // Resync tells the hub that another node may have stored messages for key. The hub reads the store
