@@ -7,7 +7,15 @@ import (
 )
 
 // A registered node that does not answer may have crashed, or a firewall may be in the way. The
-// store tells these cases apart, because a running node keeps renewing its lease there.
+// store tells these cases apart, because a running node keeps renewing its lease there. But a
+// lease also outlasts a crash for a while, so only a renewal that this node has seen is proof:
+//
+//	Time since this node began to ask   The unreached node          Ruling
+//	less than evidenceBeats             has a recent lease          ask again
+//	evidenceBeats or more               has been seen to renew it   reject
+//
+// evidenceBeats is long enough to see a renewal of every running process. In all other cases, the
+// check passes.
 
 // checkIsolation rejects this node with ErrNotReached if it has no link to any of the voting nodes,
 // although one of them is running. The argument "beats" is the number of heartbeat intervals for
@@ -29,8 +37,8 @@ func (a *admission) checkIsolation(others []vote, beats int) ruling {
 		return ruling{outcome: pass}
 	}
 
-	// By now, every running process has been seen to write.
-	seenWriting := a.processes.ActiveSince(time.Time{}) // at any time since this process started
+	// The zero time selects every write after this process's first read of the store.
+	seenWriting := a.processes.ActiveSince(time.Time{})
 	if reason := a.findUnreached(others, seenWriting); reason != nil {
 		return ruling{reject, reason}
 	}

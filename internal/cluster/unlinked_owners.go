@@ -16,7 +16,8 @@ import (
 // Usually, only the keys of the unlinked nodes need to be read. In these cases any key may have
 // missed messages, so this node makes a full comparison of its channels with the store:
 //
-//   - A former owner may have crashed before it could report its messages (see formerOwners).
+//   - A node with an outdated ring may have stored messages for keys that had moved, and crashed
+//     before it could report them to the new owners. formerOwners raises an alarm for that.
 //   - This node has been without its lease, for example because it was frozen.
 //   - This node has lost both the registry and a link.
 //
@@ -50,10 +51,13 @@ func (u *unlinkedOwners) poll(ctx context.Context, hub *channel.Hub) {
 // makePass is one pass of poll. It logs no errors, because the store reports its own failures.
 func (u *unlinkedOwners) makePass(ctx context.Context, hub *channel.Hub) {
 	now := time.Now()
+
+	// Has a process stopped that may have owed this node a report?
 	u.watchNeverLinked()
 	u.former.observe(u.processes, now)
-
 	mayLackReport := u.former.takeAlarm()
+
+	// These are the three cases at the top of this file.
 	hasLostRegistryAndLink := u.topology.Healthy() != nil && len(u.unlinkedNames()) > 0
 	hasLostLease := !u.processes.IsHeldSince(u.lastPass)
 	if mayLackReport || hasLostRegistryAndLink || hasLostLease {
@@ -82,7 +86,8 @@ func (u *unlinkedOwners) unlinkedNames() (names []string) {
 }
 
 // watchNeverLinked tells u.former of the running processes that this node has failed to link with
-// from the start.
+// from the start. Such a process may use an outdated ring, and cannot report its messages. No link
+// to it breaks, so u.former would not learn of it otherwise.
 func (u *unlinkedOwners) watchNeverLinked() {
 	for _, p := range u.processes.Active() {
 		l := u.topology.links.To(p.Name)

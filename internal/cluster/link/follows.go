@@ -8,9 +8,15 @@ import (
 	"gopush/internal/message"
 )
 
-// Each member of a follower set holds exactly one subscription of the sink to the set's channel. This
-// file has the operations that add, count and remove members. They run without sink.mu, and take it
-// only around their changes, because the hub must not be called with that lock held.
+// A follower set lists the links whose peers follow one key or pattern. These links are its members.
+// All links share one sink, which subscribes to the set's channel exactly once for each member:
+//
+//	channel ─ Post, once per message ─> sink ─> follower set ─> the queue of each member
+//
+// This file has the operations that add, count and remove members. They take sink.mu only around
+// their changes, because the hub must not be called with that lock held. Only one of them runs for a
+// set at a time (see sink.perform). While the lock is free, other goroutines can thus only post
+// messages, or remove a link, for example because its queue is full.
 
 // follow handles a peer's request for the messages of a key or pattern. The peer must get the
 // confirmation before any message. But the channel posts messages as soon as the sink has subscribed,
