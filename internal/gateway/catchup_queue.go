@@ -72,15 +72,10 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 	return more
 }
 
-// continueNext takes one entry from the queue if it can, and reports whether it is done with that
-// entry. The first matching row applies:
-//
-//	Situation                                  | Action             | Result
-//	the queue is empty                         | none               | false
-//	the first entry is outdated, or has memory | continueOne        | true
-//	there is a top address, and another waits  | overtakeTopAddress | usually false
-//	otherwise                                  | none               | false
-func (cu *catchUps) continueNext(l *loop) (isDone bool) {
+// continueNext continues the first queued catch-up, or discards its entry if that is outdated. If
+// there is no memory for it, another address may overtake. The result is false if the caller must
+// stop, because the queue is empty or memory is lacking.
+func (cu *catchUps) continueNext(l *loop) (mayGoOn bool) {
 	first, ok := cu.waiting.First()
 	if !ok {
 		return false
@@ -95,9 +90,9 @@ func (cu *catchUps) continueNext(l *loop) (isDone bool) {
 }
 
 // overtakeTopAddress takes the first entry that is not of the top address, and closes connections of
-// the top address to get memory for it. That happens later, so it is done with the entry at once only
-// if the entry is outdated.
-func (cu *catchUps) overtakeTopAddress(l *loop) (isDone bool) {
+// the top address to get memory for it. The result is that of continueNext. The memory becomes free
+// only later, so the caller may go on only if the entry was outdated and needed none.
+func (cu *catchUps) overtakeTopAddress(l *loop) (mayGoOn bool) {
 	top := l.g.memory.FindTopAddress() // nil also while the search for it is in progress
 	if top == nil {
 		return false

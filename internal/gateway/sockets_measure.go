@@ -6,8 +6,15 @@ import (
 	"time"
 )
 
-// One goroutine asks the kernel how much memory the sockets really hold, corrects the estimate of
-// the socketBudget, and lets waiting output continue.
+// Each write raises the socketBudget's estimate of the kernel's memory, but the node is not told when
+// a client receives the bytes. So one goroutine asks the kernel how much the sockets really hold,
+// corrects the estimate, and lets waiting output continue:
+//
+//	Run ─> check ─> socketBudget.measure ─┬─> socketMeter.measure, on each loop
+//	                                      └─> the sockets of net/http
+//
+// A shortage is a time in which output has to wait for the kernel's memory (sockets.go).
+// socketBudget.shortAt is when output last had to wait, or 0 if there is no shortage.
 
 // The kernel has no event for an acknowledgement, so waiting output polls. The pause grows with
 // the number of sockets, which keeps the cost at a few percent of a processor.
@@ -106,7 +113,8 @@ func (sb *socketBudget) measure(ctx context.Context, visit func(s busySocket, fd
 }
 
 // measure calls visit for each socket of l that has output, over several turns if necessary, and
-// then signals done. It also tracks the lag of each connection that has a queue.
+// then signals done. It also tracks the lag of each connection that has a queue: the time for
+// which the node has waited for the client, less the time for which the client has waited.
 func (sm *socketMeter) measure(l *loop, visit func(busySocket, int32), done chan<- struct{}) {
 	// Measurements are regular only during a shortage. Nothing is known about what a client did in a
 	// longer pause, so the rest of it does not count towards the lag.
@@ -124,7 +132,8 @@ func (sm *socketMeter) measure(l *loop, visit func(busySocket, int32), done chan
 // measureConn does the work of socketMeter.measure for one connection of a public listener.
 func (sm *socketMeter) measureConn(l *loop, c *conn, visit func(busySocket, int32), elapsed time.Duration) {
 	var bytes int64
-	if int(c.index) < len(sm.mayHold) && sm.mayHold[c.index] {
+	mayHoldOutput := int(c.index) < len(sm.mayHold) && sm.mayHold[c.index] // A write sets the flag.
+	if mayHoldOutput {
 		bytes = sm.measureSocket(l, c, visit)
 	}
 	if c.out == nil {
