@@ -15,11 +15,14 @@ import (
 // The node then replaces the term {A, no loss} with {B, a loss up to now}, first in Redis and then in
 // its own copy. A check takes these steps:
 //
-//  1. Survey the shards: which server answers for the data of each master?
-//  2. Look for this node's latest writes on those servers (witness.go).
-//  3. Judge whether Redis may have lost data (verdict.go).
-//  4. Store the resulting term in Redis, where the other nodes find it (term.go).
-//  5. Enter that term, so that this node's scripts apply its loss and run on its servers.
+//  1. surveyShards asks which server answers for each shard, the data of one master.
+//  2. findMissing looks there for this node's latest writes, which the witness remembers. One of them
+//     is the checkpoint, a number that the node keeps raising in each shard.
+//  3. decideNextTerm judges whether Redis may have lost data (verdict.go). A node that finds all its
+//     writes confirms the servers: it tells the other nodes, which may be waiting for that.
+//  4. storeNextTerm stores the resulting term in Redis, where the other nodes find it (term.go).
+//  5. enter updates the node's own copy. The servers in that copy are accepted: this node's scripts
+//     may run on them, and apply the term's loss.
 
 // checkOnce is like check, but returns errUnconfirmed instead of waiting for other nodes.
 func (g *guard) checkOnce(ctx context.Context, wanted *masterState) error {
@@ -54,8 +57,8 @@ func (g *guard) ownTerm() term { return g.redis.term.Load().term }
 // nothingMissing is the result of findMissing if Redis has all writes. It is below every date.
 const nothingMissing = 0
 
-// findMissing returns the date of this node's latest write that Redis lacks. A date is a message ID, so
-// a recorded loss covers the write if Loss.UpTo is at least its date.
+// findMissing returns the date of this node's latest write that Redis lacks. A date is the time of a
+// write as a message ID, so a recorded loss covers the write if Loss.UpTo is at least its date.
 func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, err error) {
 	for _, s := range shards {
 		isNew := !g.hasAccepted(s.server)
@@ -74,14 +77,14 @@ func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, 
 }
 
 // forgetEmptiedData resets the witness if Redis has lost all its data, and reports whether it has. Such
-// a loss needs no place in the term: no outdated record is left, and the new format entry (see
-// dataTracker) already has the time of the loss.
+// a loss needs no place in the term, because no outdated record is left. Emptied data also gets a new
+// format entry (see dataTracker), which has a random identity and the time of the loss.
 func (g *guard) forgetEmptiedData(ctx context.Context, shards survey, missing int64) (wasEmptied bool, err error) {
 	if g.redis.pool.isCluster() {
 		return false, nil // If one shard is emptied, the others keep their records.
 	}
 
-	// Emptied data gets a new random identity. Read it again if anything suggests a change.
+	// Read the identity again if anything suggests a change.
 	isSuspect := missing != nothingMissing || !g.hasAccepted(shards[0].server)
 	if isSuspect {
 		if err := g.readFormat(ctx); err != nil && !isReply(err) {
@@ -189,7 +192,7 @@ func (g *guard) enter(t term, shards survey) {
 		g.warnOfLoss(t.loss, own)
 	}
 
-	// A node admits only the servers that it has checked itself, whichever others t has.
+	// A node accepts only the servers that it has checked itself, whichever others t has.
 	t.servers = shards.update(own.servers)
 	if !t.equals(own) {
 		g.redis.term.Store(newTermScripts(t))

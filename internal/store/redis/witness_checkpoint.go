@@ -7,16 +7,21 @@ import "time"
 const checkpointTTL = 7 * 24 * time.Hour
 
 // A checkpoint is a number that a node keeps raising in one shard, so that a lower number reveals a
-// loss. Each value is its own date (see witness). A value passes through these stages:
+// loss. For example, if Redis has acknowledged 200, and a server later has only 150, it has lost writes.
+// Each value is the time of its write as a message ID, which the witness calls a date.
+//
+// A value passes through these stages:
 //
 //	sent ── Redis has acknowledged it ──────────────────────────────────> durable
 //	sent ── a survey has found it ──> pending ── the replicas have it ──> durable
 //
 // The second line applies with Config.WaitReplicas.
 //
-// This type holds what the node expects. The methods compare that with a shard s from a survey, in which
-// s.checkpoint is the value that the server really has, or 0 if it has none.
+// This type holds what the node expects. A survey reads what the servers really have. The methods get its
+// result for one shard in s, where s.checkpoint is the server's value, or 0 if it has none.
 type checkpoint struct {
+	// witness.raiseCheckpoints sets these two fields. guard.describeStop uses them to tell whether the
+	// checkpoint was the node's last write.
 	sent   int64 // the last value that the node has tried to write
 	writes int64 // the value of caller.writes before that attempt
 
@@ -34,7 +39,8 @@ func (c *checkpoint) isLostBy(s *shard, isNew bool) bool {
 	if s.checkpoint >= c.durable {
 		return false
 	}
-	// If scripts cannot call INFO (isDirect), a proxy may answer it, with the same ID for a new server.
+	// isDirect means that the node has sent INFO directly, because scripts cannot call it. A proxy may
+	// then have answered, with the same ID for a new server.
 	mayHaveChanged := isNew || s.server.isDirect
 	if mayHaveChanged {
 		return true
