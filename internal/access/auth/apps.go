@@ -37,16 +37,19 @@ func (a *Access) isPrivateToApp(key string) bool {
 }
 
 // isHiddenByApp reports whether q needs a token because its key belongs to an app. The members of
-// even a public channel include the app's signed-in users, so only a namespace within the app's
-// prefix can show them to other clients.
+// even a public channel include the app's signed-in users, so only a namespace that was written for
+// the app can show them to other clients. For an app with the prefix "pusher:1:", the namespace
+// "pusher:1:news" can, but "pusher:" cannot.
 //
-//	Key of an app   Action      Needs a token
-//	private         any         yes
-//	public          Presence    unless the permission comes from a prefix within the app
-//	public          any other   no
+//	Key of an app   Action      Prefix that gives the permission   Needs a token
+//	private         any         any                                yes
+//	public          Presence    outside the app                    yes
+//	public          Presence    within the app                     no
+//	public          any other   any                                no
 func (a *Access) isHiddenByApp(q Query, permission namespace.Permission) bool {
 	isOwned, isPrivate := a.appKey(q.Key)
 	if isOwned && !isPrivate && q.Action == Presence {
+		// A prefix is within the app if the app would own a key of that name.
 		isWithinApp, _ := a.appKey(permission.Prefix)
 		return !isWithinApp
 	}

@@ -5,6 +5,13 @@ import (
 	"time"
 )
 
+// No owner may fill the store alone: each may have at most the share, which is the same for all.
+// What an owner has is only an estimate, because the ledger keeps a random sample of the stored
+// objects, about one for each quantum of bytes. Small amounts may thus be due to chance, and the
+// rules below allow for that.
+//
+// An owner is canonical if only the field that identifies it is set (Owner.canonical).
+
 const (
 	// assumedCapacity stands in for the capacity of a store that reports none.
 	assumedCapacity = 1 << 30
@@ -66,7 +73,8 @@ func (l *Limiter) guessUnreported(held holdings) int64 {
 	// A few recent samples may have been taken by chance, so they do not count.
 	byChance := l.minShare() / 2
 	recentHere := max(held.recent-byChance, 0)
-	return recentHere * l.others.Load()
+	otherNodes := l.others.Load()
+	return recentHere * otherNodes
 }
 
 // isAtLimit reports whether a canonical owner has nearly used up the share, or was refused recently.
@@ -75,7 +83,8 @@ func (l *Limiter) isAtLimit(owner Owner) bool {
 	if limits.Reserve == 0 {
 		return false
 	}
-	total := l.ledger.holdingsOf(owner, "").total
+	const noKind = "" // Only the total of all kinds is needed.
+	total := l.ledger.holdingsOf(owner, noKind).total
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
