@@ -5,14 +5,18 @@ import (
 	"time"
 )
 
-// The context of an append may expire earlier than the append's deadline. The difference is at most
-// the duration store_timeout divided by slackDivisor. This tolerance lets consecutive appends share
-// one context.
-const slackDivisor = 8
-
-// graceDivisor sets the grace period: store_timeout/graceDivisor. If an append has not returned
-// this long after its context has ended, the hub stops waiting for it.
-const graceDivisor = 32
+// A push must get its result within store_timeout, even if Store.Append hangs:
+//
+//	oldest push arrives                             deadline    it times out
+//	├─────────────────────────────────────┼─── slack ───┼─── grace ───┤
+//	                                the context ends in here
+//
+// The slack lets consecutive appends share one context. The grace gives Store.Append time to return
+// after its context has ended. If it has not returned by then, the hub stops waiting for it.
+const (
+	slackDivisor = 8  // slack is store_timeout/slackDivisor
+	graceDivisor = 32 // grace is store_timeout/graceDivisor
+)
 
 // appendTimer reuses one context for consecutive appends, because a new timer for each append would
 // wake the scheduler every time.
@@ -24,18 +28,16 @@ type appendTimer struct {
 	overdue *time.Timer
 }
 
-// deadline returns the deadline for an append whose oldest push arrived at the time "since". That
-// push times out after store_timeout. The deadline is slightly earlier, so that Store.Append has
-// time to return before the push times out (see graceDivisor).
-//
-// The second return value, slack, is a tolerance that lets consecutive appends share a context: an
-// append may reuse a context that ends less than slack before its own deadline. Both return values
-// are zero if the store never blocks.
+// deadline returns the deadline and the slack for an append whose oldest push arrived at the time
+// "since". Both are zero if the store never blocks.
 func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0
 	}
-	left := h.cfg.StoreTimeout - h.cfg.StoreTimeout/graceDivisor - h.clock.now().Sub(since)
+	// "since" is from the hub's clock, which tests can set, but a context needs the system's time.
+	waited := h.clock.now().Sub(since)
+	grace := h.cfg.StoreTimeout / graceDivisor
+	left := h.cfg.StoreTimeout - grace - waited
 	return time.Now().Add(left), h.cfg.StoreTimeout / slackDivisor
 }
 

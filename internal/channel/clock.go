@@ -14,12 +14,16 @@ import (
 // An idClock assigns message IDs. An ID is a timestamp, so IDs and times lie on one line. A new ID
 // is normally the current time, but it must stay between two bounds:
 //
-//	──────────┼───────────────┼───────────────┼──────────> IDs
-//	      lowerBound         now            limit
+//	──────┼───────────┼───────────┼───────────┼───────────┼──────> IDs
+//	  lowerBound     now       renewAt     reserve      limit
+//
+// renewAt and reserve are distances below the limit (limitMargins). When the clock passes the first,
+// a higher limit is requested. If none can be saved, IDs stop following the clock at the second.
 //
 // The limit is saved in the store before it is used (clock_limit.go). After a restart, the highest
 // saved limit becomes the lower bound (clock_leap.go). New IDs are therefore higher than any ID
-// that a client has seen, even if the system clock is wrong.
+// that a client has seen, even if the system clock is wrong. While the clock is behind the lower
+// bound, IDs creep forward just above that bound, by at most maxLowerBoundOffset.
 type idClock struct {
 	// These fields do not change once the hub is in use.
 	now           func() time.Time
@@ -121,7 +125,7 @@ func (k *idClock) hasOtherWriters() bool { return k.inCluster || k.isOverlapping
 // the clock. That is acceptable, because the order of IDs matters more than their time.
 func (k *idClock) idAt(now time.Time) int64 {
 	lowest := max(k.idAboveLowerBound(now), k.lastPosition.Load())
-	highest := k.effectiveLimit() - k.margins().reserve
+	highest := k.effectiveLimit() - k.margins().reserve // no bound until the first limit is saved
 	return max(lowest, min(message.IDAt(now), highest))
 }
 
