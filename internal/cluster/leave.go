@@ -57,13 +57,17 @@ func (a *admission) awaitOthersNotice(ctx context.Context) {
 	}
 }
 
-// answerForwarding is the handler of topicForwarding. A node that has left ignores its own
-// ring, because the ring keeps its last nodes when all nodes leave at once.
-func (a *admission) answerForwarding(_ context.Context, node string) ([]string, error) {
-	isInRing := a.topology.admitted.Load() && a.topology.view.Load().links[node] != nil
-	l := a.links.To(node)
+// answerForwarding is the other side of awaitOthersNotice: the node named leaver asks whether this
+// node may still forward pushes to it, or awaits the results of earlier ones.
+func (a *admission) answerForwarding(_ context.Context, leaver string) ([]string, error) {
+	// If this node has left too, its ring does not count. When all nodes leave at once, each ring
+	// keeps its last nodes, and they would all wait for each other.
+	usesRing := a.topology.admitted.Load()
+	mayForward := usesRing && a.topology.view.Load().links[leaver] != nil
+
+	l := a.links.To(leaver)
 	awaitsResults := l != nil && l.AwaitsResults()
-	return answerYesIf(isInRing || awaitsResults)
+	return answerYesIf(mayForward || awaitsResults)
 }
 
 // awaitForwardingIdle waits until no push has been forwarded for forwardingIdleTime, or ctx ends.

@@ -16,11 +16,11 @@ var ErrBroken = fmt.Errorf("%w: the link broke", message.ErrUnknown)
 // liveness is what a Link knows about the peer's process. The cluster may take over the keys of a
 // process that has crashed, so it must tell a crash from other reasons for a broken link:
 //
-//	What happens                                         Has the process crashed?
-//	the connection closes, and a new one is refused      it seems so
-//	another process answers at the address               it seems so
-//	the connection falls silent                          unknown, because the network may have failed
-//	the process announces that it leaves, and closes     no
+//	What happens                              Crashed?      How it is recorded
+//	it closes, and refuses a new connection   it seems so   isRefused
+//	another process answers at its address    it seems so   Link.hello differs from joinedInstance
+//	it falls silent, as if the network fails  unknown       closedAddr is "", so no refusal counts
+//	it announces that it leaves, and closes   no            joinedInstance is ""
 //
 // It is guarded by Link.mu.
 type liveness struct {
@@ -81,6 +81,7 @@ func (l *Link) CloseIfSilent(ctx context.Context) {
 }
 
 // setHello records the peer's Hello, and reports whether its process has ever joined the cluster.
+// That stays true when the process announces that it leaves, because it still accepts pushes.
 func (l *Link) setHello(h Hello) (hasJoined bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,9 +9,14 @@ import (
 	"gopush/internal/base/sleep"
 )
 
-// A process without a cluster may start while its predecessor still runs. It first finds out whether
-// that is so (FindRunning), then writes its record (Begin), and then waits until the predecessor has
-// read that record (AwaitNotice).
+// A process without a cluster may start while its predecessor still runs. The two have no link, and
+// see each other only through their records, whose counters rise with each write. The new process
+// takes three steps before it stores messages:
+//
+//  1. FindRunning watches the records. If one changes, overlap.notePredecessor begins an overlap,
+//     and IsOverlapping is true from then on.
+//  2. Begin writes this process's record.
+//  3. In an overlap, AwaitNotice waits until the predecessor has read that record.
 
 // search is what FindRunning has found.
 type search struct {
@@ -29,7 +34,7 @@ func (l *Lease) FindRunning(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	if err := l.watchForWrite(ctx); err != nil {
-		// Another process cannot be ruled out, so AwaitNotice has to wait for it.
+		// Another process cannot be ruled out, so assume an overlap.
 		l.others.overlap.notePredecessor()
 	}
 }
@@ -122,7 +127,8 @@ func (all notices) update(listed []record) {
 			n.firstCounter = r.Counter
 		}
 
-		isInCluster := r.Started == 0 // Only processes without a cluster are waited for.
+		// Only processes without a cluster are waited for, and only they record their start.
+		isInCluster := r.Started == 0
 		hasWrittenTwice := r.Counter >= n.firstCounter+2
 		if isInCluster || hasWrittenTwice {
 			n.isAware = true
