@@ -7,11 +7,14 @@ import (
 	"gopush/internal/store"
 )
 
+// A row is a list of numbers with a name. A series has the IDs of all versions of one message: the
+// newest in its own row, and older ones in chunks. A run is a range of IDs whose messages were all
+// replaced. The package comment has an example.
 const (
-	stateName    = "a"
-	chunkPrefix  = "c"
-	runPrefix    = "r"
-	seriesPrefix = "s"
+	stateName    = "a" // a            the fields of state
+	chunkPrefix  = "c" // c HASH LAST  older IDs of the series HASH, ending with LAST
+	runPrefix    = "r" // r LAST       one number, BEFORE, for the run BEFORE < ID <= LAST
+	seriesPrefix = "s" // s HASH       the ID at which the series begins, and then its newest IDs
 )
 
 // state is the row that every key with versions has.
@@ -80,13 +83,14 @@ func Export(r Reader) (l store.Lineage) {
 		l.Runs = append(l.Runs, parseRun(name, row))
 	}
 	for name, row := range r.Rows(seriesPrefix, "") {
-		var ids []int64
-		for _, chunk := range r.Rows(chunkPrefix+name[len(seriesPrefix):], "") {
-			ids = append(ids, chunk...)
+		hash := name[len(seriesPrefix):]
+		var older []int64
+		for _, chunk := range r.Rows(chunkPrefix+hash, "") {
+			older = append(older, chunk...)
 		}
-		// The first number of a row is repeated in the IDs that follow, or in the first chunk.
 		if len(row) > 1 {
-			l.Series = append(l.Series, append(ids, row[1:]...))
+			newest := row[1:] // row[0] is repeated in the IDs that follow, or in the first chunk.
+			l.Series = append(l.Series, append(older, newest...))
 		}
 	}
 	return l
@@ -103,7 +107,10 @@ func Import(w Writer, r *store.SeriesRecord) {
 	for _, run := range r.Runs {
 		w.PutRow(runName(run.Last), []int64{run.Before})
 	}
+
 	s := readState(w)
-	s.indexed, s.adopted, s.expires = lastOf(newest), r.Adopted, max(s.expires, r.Expires.UnixMilli())
+	s.indexed = lastOf(newest)
+	s.adopted = r.Adopted
+	s.expires = max(s.expires, r.Expires.UnixMilli())
 	s.save(w)
 }

@@ -22,7 +22,14 @@ import (
 // master). The node's latest appends cover the time since then, without any further write.
 //
 // Each of these writes has a date: the result of dataTracker.highestID at the time of the write. A date
-// is a message ID, so that it can be compared with a recorded loss.
+// is a message ID, so that it can be compared with a recorded loss. A checkpoint's value is its date.
+//
+// At each health check, the guard surveys the shards, and then takes three steps. For example:
+//
+//  1. findMissing: the node knows that its checkpoint 500 was safely written (checkpoint.durable), but
+//     the server has 400. It also lacks an append with the date 520. So the result is 520.
+//  2. accept: once that loss is recorded, the node expects only 400, so as not to find it again.
+//  3. raiseCheckpoints: the node writes the current date (checkpoint.sent), which then becomes durable.
 //
 // The witness has two limits:
 //
@@ -35,7 +42,7 @@ type witness struct {
 	data *dataTracker
 	name string // distinguishes the checkpoints of this process
 
-	checkpoints map[string]*checkpoint // by the tag of the shard; guarded by guard.checking
+	checkpoints map[string]*checkpoint // by the hash tag that identifies the shard; guarded by guard.checking
 	appends     *recentAppends
 }
 
@@ -87,7 +94,7 @@ func (w *witness) findMissing(ctx context.Context, s *shard, isNew bool) (date i
 	checkpointDate := c.durable
 	later := w.appends.latest(s, checkpointDate-appendOverlap)
 	appendDate, err := w.findMissingAppend(ctx, later)
-	if lacksCheckpoint {
+	if lacksCheckpoint { // Both may be missing, and the later one counts.
 		return max(appendDate, checkpointDate), err
 	}
 	return appendDate, err
@@ -156,7 +163,7 @@ func (w *witness) raiseCheckpoints(ctx context.Context, shards survey) {
 			continue
 		}
 		c.sent = max(c.sent+1, w.data.highestID(w.now())) // the current date, but always a higher one
-		c.writes = w.redis.writes.Load()
+		c.writes = w.redis.writes.Load()                  // the writes that precede c.sent; see laststop.go
 		// The script refuses to raise a value below c.durable, because that would hide a loss.
 		args := []string{formatID(c.durable), formatID(c.sent), formatMillis(checkpointTTL)}
 		calls = append(calls, scriptCall{checkpointScript, []string{w.checkpointName(s.tag)}, args})
