@@ -41,6 +41,7 @@ func (cu *catchUps) hasMemoryForNext(l *loop, r *catchUp) bool { return cu.MayUs
 // MayUse reports whether the memory budget allows catch-ups to use the given number of
 // additional bytes. If no memory is in use, any size is allowed, because waiting would not help.
 func (cu *catchUps) MayUse(l *loop, size int) bool {
+	// The node's total lacks the changes that this loop has not published yet.
 	used := l.g.memory.Used() + l.memory.Ledger.Growth()
 	return used+int64(size) <= l.g.memory.CatchUpLimit() || used == 0
 }
@@ -48,7 +49,8 @@ func (cu *catchUps) MayUse(l *loop, size int) bool {
 // numSendable returns how many of the missed messages c should get now. The others are read again
 // later, so they wait in the store and not in memory.
 func (cu *catchUps) numSendable(l *loop, c *conn, missed []message.Message) (n int) {
-	room := max(l.sockets.Allow(l, c, sizeOf(missed)), shortPage)
+	roomInKernel := l.sockets.Allow(l, c, sizeOf(missed))
+	room := max(roomInKernel, shortPage)
 	// The last message may exceed the room, so that a client gets a message of any size.
 	for ; n < len(missed) && room >= 0; n++ {
 		room -= sizeOf(missed[n : n+1])
@@ -57,8 +59,10 @@ func (cu *catchUps) numSendable(l *loop, c *conn, missed []message.Message) (n i
 }
 
 // reserveForPage raises the estimate of r if the page that has just been read exceeds it. It reports
-// whether the memory budget allows c to keep that page.
+// whether the memory budget allows c to keep that page. The read has ended, so the old estimate no
+// longer counts as used (see size), and the whole page must fit.
 func (cu *catchUps) reserveForPage(l *loop, c *conn, r *catchUp, page *channel.Page) bool {
+	// A huge page counts as only half of the budget for catch-ups, or it would wait forever.
 	size := l.g.memory.CapPage(sizeOf(page.Messages))
 	if size <= r.nextPageSize() {
 		return true

@@ -9,8 +9,9 @@ import (
 	"gopush/internal/gateway/tlsconn"
 )
 
-// The connections that net/http serves share the socketBudget with those of the loops. They have no
-// output queue, so their goroutines sleep while the budget allows nothing.
+// The socketBudget limits the kernel's memory for output that clients have not received yet. The
+// connections that net/http serves share it with those of the loops. They have no output queue, so
+// their goroutines sleep while the budget allows nothing. Such a connection is called paced.
 
 // httpConnSet has the public connections of net/http. It is safe for concurrent use.
 type httpConnSet struct {
@@ -74,7 +75,8 @@ func (sb *socketBudget) waitForRoom(c *httpConn, wanted int) (allowed int, err e
 	for pause := minSocketPause; ; pause = min(2*pause, maxSocketPause) {
 		allowed = wanted
 		if !sb.HasPlenty(wanted) {
-			withDescriptor(c.socket, func(fd int32) { allowed = sb.Allow(fd, wanted, false) })
+			const hasWaited = false
+			withDescriptor(c.socket, func(fd int32) { allowed = sb.Allow(fd, wanted, hasWaited) })
 		}
 		c.isPaced.Store(allowed == 0)
 		if allowed > 0 {
@@ -82,6 +84,7 @@ func (sb *socketBudget) waitForRoom(c *httpConn, wanted int) (allowed int, err e
 		}
 
 		time.Sleep(pause)
+		// An empty write sends nothing, but fails as a real one would.
 		if _, err := c.socket.Write(nil); err != nil {
 			return 0, err
 		}
@@ -89,7 +92,8 @@ func (sb *socketBudget) waitForRoom(c *httpConn, wanted int) (allowed int, err e
 }
 
 // holdsBack reports whether WriteHTTP waits although the client of c has acknowledged all output.
-// An empty socket alone does not show that, because HTTP/2's flow control also leaves it empty.
+// The delay of c's HTTP/2 streams is then the node's fault, and does not make the client slow. An
+// empty socket alone does not show that, because HTTP/2's flow control also leaves it empty.
 func (sb *socketBudget) holdsBack(c *httpConn) (isHeld bool) {
 	if c.isPaced.Load() {
 		withDescriptor(c.socket, func(fd int32) { isHeld = sb.memoryOf(fd) == 0 })

@@ -13,11 +13,14 @@ import (
 	"gopush/internal/store"
 )
 
-// A ledger keeps the record of each name in the store, and appends the events. A record describes the
-// name's last event. It is stored twice, so that the next leader can finish the work after a crash:
+// A ledger keeps the record of each name in the store, and appends the events. A name is a user, a key
+// or a member of a key, and its record describes its last event, such as user.online. The record is
+// stored twice, so that the next leader can finish the work after a crash:
 //
 //  1. The method save stores the record as pending.
 //  2. The method complete appends its event, and then stores the record as appended.
+//
+// If a step fails, the ledger asks for a sweep, in which the decider checks all stored names again.
 //
 // Only one goroutine may use a ledger at a time.
 type ledger struct {
@@ -28,8 +31,8 @@ type ledger struct {
 	origin int64
 }
 
-// load returns the stored record for each change. It also updates lg.origin, whose item it reads in
-// the same call.
+// load returns the stored record for the name of each change, in the same order. It also updates
+// lg.origin, whose item it reads in the same call.
 func (lg *ledger) load(ctx context.Context, changes []change) ([]record, error) {
 	names := make([]string, len(changes))
 	for i, c := range changes {
