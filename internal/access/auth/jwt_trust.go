@@ -6,6 +6,12 @@ import (
 	"gopush/internal/message"
 )
 
+// A connection outlives the check of its token, so it keeps the token's signer. After the signing
+// keys have changed, the node asks here whether that signer is still trusted.
+//
+// The type JWT is the checker of tokens, and has two verifiers: "separate" for subscription tokens
+// that have signing keys of their own, and "main" for all others. Each has a table of its signers.
+
 // Trusts reports whether the tokens of s are still accepted. It never waits for I/O. j may be nil,
 // and then trusts no signer.
 func (j *JWT) Trusts(s message.Signer) bool { return j != nil && j.signersOf(s).trusts(s) }
@@ -31,8 +37,7 @@ func (j *JWT) HasSigningKey(id SigningKeyID) bool {
 	return j.main.signers.accepts(id) || j.separate.signers.accepts(id)
 }
 
-// The two verifiers of a JWT must not assign the same Signer, so each has a range of its own. It
-// assigns the numbers above its base.
+// The two verifiers must not assign the same Signer, so each assigns the numbers above its own base.
 const (
 	mainSignerBase     message.Signer = 0
 	separateSignerBase message.Signer = 1 << 31

@@ -9,7 +9,10 @@ import (
 )
 
 // The settings personal and require_owner refuse a key that names no user. The usual cause of such
-// a key is a URL whose "#" was not escaped.
+// a key is a URL whose "#" was not escaped. In a namespace with require_owner, for example:
+//
+//	have an owner:  "orders:#17"  "orders:#17,18"
+//	lack one:       "orders:"     "orders:#"       "orders:#,"
 
 const noOwnerText = "its namespace sets personal or require_owner, so the key must end in # and a user's ID; in a URL, write # as %23"
 
@@ -23,7 +26,8 @@ func (a *Access) LacksOwner(key string) bool {
 		return owner == ""
 	}
 
-	// Any other key must list at least one user, after a "#" that has this meaning.
+	// Any other key must list at least one user after its last "#". That counts only if the settings
+	// make "#" a marker in this key, and not an ordinary character.
 	at := strings.LastIndexByte(key, usersMarker)
 	listsUser := at >= 0 && strings.Trim(key[at+1:], ",") != ""
 	return !listsUser || !a.hasUsersMarker(key)
@@ -66,6 +70,8 @@ func (a *Access) IsSurelyCutOff(key string) bool {
 	if a == nil || !strings.HasSuffix(key, ":") {
 		return false
 	}
+
+	// The prefix may be that of any namespace, personal or not, or one of the personal prefixes.
 	for prefix := range a.Namespaces.All() {
 		if name, isMarked := strings.CutSuffix(prefix, "#"); isMarked && name == key {
 			return true

@@ -6,6 +6,15 @@ import (
 	"gopush/internal/namespace"
 )
 
+// To resume is to begin a subscription with stored messages. Access.MayResume applies the namespace's
+// setting resume, and this file works out its two inputs: whether the client asks to resume, and
+// whether a backend overrides the setting. Both depend on the kind of client:
+//
+//   - A Signed client belongs to a Pusher app, whose protocol has verified its signature.
+//   - A Connected client identifies itself once per connection, as in Centrifuge's protocol.
+//   - A client is also "listed" if a backend has chosen it as a subscriber of the key, for example in
+//     the claim "channels" of its token.
+
 // MayResume reports whether the subscriber of r has the right grant.Resume. Like Verdict, it gives
 // no access.
 func (a *Authority) MayResume(r grant.Request) bool {
@@ -45,8 +54,8 @@ func asksToResume(access *auth.Access, r *grant.Request) bool {
 	return !isOnlyListed
 }
 
-// resumeOverride returns r.ForceRecovery if it applies, and otherwise nil. It can take the right to
-// resume away from any client, but can give that right only to a Connected client.
+// resumeOverride returns the value of force_recovery from the client's token or the subscribe hook,
+// or nil if none applies. False applies to any client, but true only to a Connected one.
 func resumeOverride(r *grant.Request) *bool {
 	givesRight := r.ForceRecovery != nil && *r.ForceRecovery
 	if givesRight && r.Rules != grant.Connected {

@@ -7,6 +7,11 @@ import (
 	"gopush/internal/base/parallel"
 )
 
+// A sample is one stored object, such as a message, that stands for many similar ones in the bytes
+// that their owner is charged. To learn when those bytes are free again, the keeper looks the
+// samples' objects up in the store, a limited number in each round, and removes the samples of those
+// that have gone.
+
 const (
 	// writeDelay is how long an object may take to appear in the store after it was charged.
 	writeDelay = 30 * time.Second
@@ -14,13 +19,13 @@ const (
 	maxStoreCalls = 4
 )
 
-// examine removes the samples whose objects have expired, or are no longer in the store. It looks
-// up only the objects that are due.
+// examine is one round. It removes the samples whose objects have expired, or are no longer in the
+// store.
 func (k *keeper) examine(ctx context.Context) error {
 	now := time.Now()
-	expired, due := k.selectDue(now)
-	planned := planRound(due)
-	source := newConsumerLists(ctx, k.store, planned)
+	expired, due := k.selectDue(now)                  // due: it is time for another look
+	planned := planRound(due)                         // as many as fit into one round
+	source := newConsumerLists(ctx, k.store, planned) // the store, but it lists each group only once
 
 	// A failed look does not keep the other samples from being removed.
 	gone, lookErr := findGone(ctx, source, planned, now)

@@ -12,12 +12,13 @@ import (
 	"gopush/internal/message"
 )
 
-// place says where an object is in the store. It is saved as JSON.
+// place says where an object, which is anything that a client is charged for, is in the store. It
+// lets the keeper check later whether the object still exists. It is saved as JSON.
 type place struct {
 	Form      form
 	Key       string    `json:",omitzero"`
 	Set, Name rawString `json:",omitzero"` // an item's set and name, or a group and its consumer
-	From, To  int64     `json:",omitzero"` // an inclusive range of message IDs; see also periodicPlace
+	From, To  int64     `json:",omitzero"` // an inclusive range of message IDs; for From, see also isNamed
 	Expires   time.Time `json:",omitzero"` // the object does not exist after this time, unless it is zero
 }
 
@@ -25,7 +26,7 @@ type place struct {
 type form string
 
 const (
-	formMessage  form = "message"  // the newest message of Key up to To; see place.lookUpMessage
+	formMessage  form = "message"  // a message of Key with an ID up to To, which is 0 at first
 	formRecord   form = "record"   // the record of Key
 	formStream   form = "stream"   // any message of Key
 	formTimed    form = "timed"    // something that cannot be looked up, and only expires
@@ -48,13 +49,16 @@ func (s *rawString) UnmarshalText(text []byte) error {
 	return err
 }
 
-// isNamed reports whether equal places mean the same object. Otherwise each charge is a new object.
+// isNamed reports whether equal places mean the same object, as two charges for one item do.
+// Otherwise each charge is a new object.
 func (p *place) isNamed() bool {
 	switch p.Form {
 	case formMessage:
 		return false // A message has no ID yet when it is charged.
 	case formTimed:
-		return p.Key != "" // Only periodicPlace sets the key.
+		// With a key, it is something that the key gets once per period (periodicPlace). From is then
+		// the number of that period.
+		return p.Key != ""
 	}
 	return true
 }
