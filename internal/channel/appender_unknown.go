@@ -12,8 +12,9 @@ import (
 // noteUnknownOutcome tells the other parts of the hub that the entry e of c may or may not be
 // stored.
 func (h *Hub) noteUnknownOutcome(c *Channel, e *store.Entry) {
-	h.clock.advanceGeneration(e.Owner)
-	h.net.noteUnknown(c.key)
+	h.clock.advanceGeneration(e.Owner) // After the key's next claim, the store refuses a late e.
+	h.net.noteUnknown(c.key)           // The safety net looks for e, even if c is removed.
+
 	if e.Replaces { // The store may have removed an older version, whose ID is not known.
 		h.NoteRemoved(e.Key, store.UnknownVersion)
 	}
@@ -22,7 +23,7 @@ func (h *Hub) noteUnknownOutcome(c *Channel, e *store.Entry) {
 // markUnknown records that the message with the given ID may or may not be stored.
 func (c *Channel) markUnknown(id int64) {
 	x := c.ensureExtra()
-	if c.lowestUnknownID() == 0 {
+	if c.lowestUnknownID() == 0 { // No earlier ID is still in doubt, so the range begins anew.
 		x.unknownIDs = message.IDRange{First: id, Last: id}
 	}
 	x.unknownIDs.First = min(x.unknownIDs.First, id)
@@ -41,9 +42,10 @@ func (c *Channel) lowestUnknownID() int64 {
 
 // resolveUnknown records that a conclusive read (loader.isReadConclusive) has settled the outcome.
 //
-// A relay has only assumed that the key's new owner locks the append out. That owner claims the key
-// at its next push, which may not have come yet. So the relay must claim the key before it assigns
-// another ID itself. If the append is still applied, the safety net finds its message.
+// If the key has moved to another node since the append, c is a relay. It has then only assumed that
+// the new owner's claim makes the store refuse the append. But that owner claims the key at its next
+// push, which may not have come yet. So the relay must claim the key before it assigns another ID
+// itself. If the append is still applied, the safety net finds its message.
 func (c *Channel) resolveUnknown() {
 	if c.state.has(outcomeUnknown) && c.state.has(relayed) {
 		c.state |= notClaimed

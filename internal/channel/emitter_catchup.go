@@ -7,7 +7,10 @@ import (
 )
 
 // This file emits the messages that were not pushed on this node just now: those that a loader has
-// read from the store, and those of a relay's feed.
+// read from the store, and those of a relay's feed. While a loader reads, the messages of the feed are
+// held back, and are merged with its pages by ID:
+//
+//	loader.sync ─> emitSyncPage for each page ─> finishSync, which emits the remaining held messages
 
 // emitMissed sends the messages in "found", which were read from the store, to the key's
 // subscribers.
@@ -72,8 +75,10 @@ func (e *emitter) finishSync(at location, last int64, isConclusive bool) (touche
 	return touched | e.emitHeld(c, math.MaxInt64), false
 }
 
-// restartEstimatedFeeds makes the relays read the store if their feeds began before c could read
-// it; see Hub.beginEstimatedFeed. The caller holds the bucket's lock.
+// restartEstimatedFeeds runs at the key's owner, when c has read the store. A feed that began while
+// the store was unreadable started at a guessed ID (Hub.beginEstimatedFeed), so its relay may lack
+// messages. Ending that feed makes the relay ask for a new one, and read the store. That is needless
+// if the key has no stored message. The caller holds the bucket's lock.
 func (e *emitter) restartEstimatedFeeds(c *Channel) (touched SinkSet) {
 	if c.extra == nil {
 		return 0

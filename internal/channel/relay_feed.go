@@ -43,15 +43,16 @@ func (c *Channel) mayLackBeforeFeed(upTo int64) bool {
 	if !c.state.has(positioned) && c.listeners() == 0 {
 		return false
 	}
-	// The relay has emitted exactly as far as the owner. c.lacks must not be asked, because the
-	// mark may be the ID of an unstored message, and thus above the cursor.
+	// The relay has emitted exactly as far as the owner. Suppose that both have emitted the stored
+	// message 5 and the unstored 7. Nothing is missing, although upTo is above the cursor, which is 5.
 	if upTo == c.highWater {
 		return false
 	}
 
 	// A blocking read starts at an ID of its own, which may be below the cursor of a cold channel.
 	readsMayLack := c.hasBlockingReads() && c.lastStored < upTo
-	return c.lacks(upTo) || readsMayLack
+	isAboveCursor := c.lacks(upTo)
+	return isAboveCursor || readsMayLack
 }
 
 // Feed passes the message m, which this node has received from the key's owner, to this node's
@@ -103,8 +104,8 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	return h.emitter.emitFromFeed(c, m)
 }
 
-// holdUntilSynced holds back m, and schedules a read of the stored messages before it. The caller
-// holds the bucket's lock.
+// holdUntilSynced holds back m, and schedules a read of the stored messages before it. Its result,
+// pushesWaiting, makes Hub.Flush wake the loaders. The caller holds the bucket's lock.
 func (h *Hub) holdUntilSynced(c *Channel, m *message.Message) SinkSet {
 	c.holdBack(m)
 	h.loader.requestSync(c)

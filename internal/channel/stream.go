@@ -12,7 +12,12 @@ import (
 // A request to change a stream travels to the key's owner like any push. There, Streams compares it
 // with the state of the stream, and turns it into a push whose Push.After names the message that
 // holds this state. If another message was stored first, the push fails with
-// message.ErrStreamChanged, and the request is examined again.
+// message.ErrStreamChanged, and the request is examined again. A request takes one of two ways:
+//
+//	the usual append  Prepare ─> an ordinary push ─> finish ─> answer
+//	                     │ nil                         │ ErrStreamChanged
+//	                     │                             v
+//	anything else        └───────────────────────────> Serve ─> answer
 //
 // A stream takes no ordinary pushes. The store refuses those that are to be stored, but it never
 // sees the unstored ones. So a channel remembers in the bit isStream that its key is a stream, and
@@ -78,11 +83,14 @@ func (s *streamRequest) finish(p *pendingPush) {
 func (h *Hub) serveStreamRequest(p *pendingPush, request *message.Push) {
 	ctx, cancel := context.WithTimeout(context.Background(), h.cfg.StoreTimeout)
 	defer cancel()
-	*p.result = h.features.Streams.Serve(ctx, request, func(push message.Push) message.Result {
-		// The result of the request is counted in h.Stats, so this push must not be counted there.
-		var noCounter *Hub
-		return h.publish(noCounter, []message.Push{push})[0]
-	})
+
+	// The result of the request is counted in h.Stats, so its writes must not be counted too. Without
+	// a hub as its first argument, publish counts nothing.
+	writeUncounted := func(push message.Push) message.Result {
+		return h.publish(nil, []message.Push{push})[0]
+	}
+	*p.result = h.features.Streams.Serve(ctx, request, writeUncounted)
+
 	p.call.completeOne()
 	h.Flush(p.call.from)
 }
