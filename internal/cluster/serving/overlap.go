@@ -78,9 +78,12 @@ func (l *Lease) Overlapping() (names []string) {
 // mustYield reports whether this process must promise not to extend its own lease (record.Yields).
 // That is so during an overlap, as long as another process keeps writing its record.
 func (l *Lease) mustYield() bool {
-	isRunning := func(e *entry) bool { return !e.wasInactive }
-	return l.IsOverlapping() && l.others.contains(isRunning)
+	return l.IsOverlapping() && l.others.contains(keepsWriting)
 }
+
+// keepsWriting reports whether the process of e still renews its record: since its last write, it has
+// never been silent for half its timeout.
+func keepsWriting(e *entry) bool { return !e.wasInactive }
 
 // WasShared reports whether another process is known to have used the store at about the time t.
 func (l *Lease) WasShared(t time.Time) bool { return l.others.overlap.hasWriteNear(t) }
@@ -89,6 +92,8 @@ func (l *Lease) WasShared(t time.Time) bool { return l.others.overlap.hasWriteNe
 // writes to the store. Both processes compare the same two start times, so they agree on which is
 // newer even if a clock is wrong.
 func (l *Lease) HasSuccessor() bool {
-	isSuccessor := func(e *entry) bool { return e.Started > l.term.origin.UnixNano() && !e.wasInactive }
+	// The record of a process in a cluster has no start time, so its Started is 0.
+	ownStart := l.term.origin.UnixNano()
+	isSuccessor := func(e *entry) bool { return e.Started > ownStart && keepsWriting(e) }
 	return l.others.contains(isSuccessor)
 }
