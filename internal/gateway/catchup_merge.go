@@ -21,6 +21,16 @@ import (
 //
 // Prev cannot reveal every gap, so appendPage has two more cases. Each notice contains an ID,
 // Gap.First: that of the next message in the store or, if there is none, the key's last stored ID.
+//
+// The merge compares these IDs:
+//
+//	r.position  The store has been read up to here, so the next page begins after it.
+//	r.covered   The answer to the subscribe request has reported the gaps up to here, or 0.
+//	pm.reached  No notice is due up to here. It begins at the higher of the two above, and follows
+//	            the stored messages of the output, whether from the page or from the buffer.
+//	s.seen      The last message of the output, stored or not. It only prevents duplicates.
+//	page.From   Gap.First, if the read has found a gap before the page.
+//	page.Since  The store can tell what is missing only after this ID. It rises after a loss.
 type pageMerger struct {
 	l *loop
 	c *conn
@@ -97,15 +107,19 @@ func (r *catchUp) startsWithGap(page *channel.Page) bool {
 		return true
 	}
 
-	// The store knows a key's messages only after Page.Since. If that ID has passed the client's
-	// position between two pages, messages may have vanished without a trace. That does not matter to
-	// a client that skips to the newest message anyway.
-	hasSincePassed := r.started && r.since <= r.position && r.position < page.Since
-	return hasSincePassed && !r.newestOnly
+	// At the previous page, the store knew all messages after the client's position, and now it does
+	// not. So some may have vanished without a trace. That does not matter to a client that skips to
+	// the newest message anyway.
+	storeKnewAll := r.started && r.since <= r.position
+	storeKnowsAll := page.Since <= r.position
+	return storeKnewAll && !storeKnowsAll && !r.newestOnly
 }
 
 // canBufferLocateGap reports whether the buffered messages can show where the gap before page lies,
 // or even that nothing is missing. If not, the notice must come before all messages.
+//
+// For example, the client has 1, the buffer has 2 and 3, and the page begins with 4. The read reports a
+// gap, but Prev leads from 4 through 3 and 2 back to 1, so the client needs no notice.
 func (pm *pageMerger) canBufferLocateGap(page *channel.Page) bool {
 	// Prev does not reveal the messages that the store has lost, for example in a restore.
 	r := pm.r
@@ -130,6 +144,8 @@ func (pm *pageMerger) canBufferLocateGap(page *channel.Page) bool {
 // If message 5 has replaced message 2, the store skips 2, so that the Prev of 5 is 1. But a buffered,
 // unstored message 3 still names 2. The client never gets 2, and would take that for a gap.
 func (r *catchUp) skipReplaced(next *message.Message) {
+	// The page has nothing between r.position and next, so a higher Prev is valid only if it names a
+	// stored message in the buffer.
 	highestValidPrev := max(next.Prev, r.position)
 	for i, m := range r.buffer.messages {
 		if m.ID >= next.ID {
@@ -187,7 +203,7 @@ func (pm *pageMerger) needsNoticeFor(id int64) bool { return id > pm.reached && 
 // appendNotice appends the protocol's gap notice, with the given Gap.First.
 func (pm *pageMerger) appendNotice(first int64) {
 	pm.hasNotice = true
-	if pm.mustClose || !promise.GapNotices.IsKept() { // See sendPage for IsKept.
+	if pm.mustClose || !promise.GapNotices.IsKept() { // IsKept is false only in tests; see sendPage.
 		return
 	}
 
@@ -207,7 +223,7 @@ func (pm *pageMerger) appendMessage(m *message.Message) {
 		return
 	}
 	s.seen = m.ID
-	if c.isPinged {
+	if c.isPinged { // A later pong may acknowledge m.
 		l.devices.Sent(l, c, s, m)
 	}
 
