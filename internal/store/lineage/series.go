@@ -7,9 +7,12 @@ import (
 	"gopush/internal/store"
 )
 
-// The row of a series has the ID at which the series begins, and then its newest IDs. A replacement
-// rewrites that row, so it must stay short: when it is full, its IDs move to a chunk. If
-// store.IDsPerChunk were 3, a series would grow like this:
+// A series is the list of all versions of one message. Only the newest version stays stored, and rows
+// of numbers keep the IDs of all of them.
+//
+// The row of a series has the ID at which the series begins, shown before the bar, and then the IDs of
+// its newest versions. A replacement rewrites that row, so it must stay short: when it is full, the
+// versions move to a row of their own, a chunk. If store.IDsPerChunk were 3, a series would grow so:
 //
 //	New version  Row              Chunks
 //	10           10 | 10
@@ -26,7 +29,10 @@ type series struct {
 }
 
 // isRowFull reports whether the next version moves the IDs of the row to a chunk.
-func (x series) isRowFull() bool { return len(x.row) > store.IDsPerChunk }
+func (x series) isRowFull() bool {
+	versions := len(x.row) - 1 // The first number is the ID at which the series begins.
+	return versions >= store.IDsPerChunk
+}
 
 // readSeries returns the series to which the message "next" belongs.
 func readSeries(r Reader, next *message.Message) series {
@@ -52,9 +58,9 @@ func (x series) writeID(w Writer, m *message.Message) {
 
 	var row []int64
 	switch {
-	case x.row == nil && m.Meta.IsEdit(): // The edited message is the first version.
+	case x.row == nil && m.Meta.IsEdit(): // The edited message begins the series, and is a version too.
 		row = []int64{m.FirstID(), m.FirstID(), m.ID}
-	case x.row == nil:
+	case x.row == nil: // m is the first version.
 		row = []int64{m.FirstID(), m.ID}
 	case x.isRowFull():
 		putChunk(w, x.hash, x.row[1:])

@@ -28,7 +28,8 @@ import (
 //
 // A check relies on the witness, which remembers this node's latest writes and looks for them on the
 // server. One of those writes is the checkpoint, a number that the node keeps raising in each shard (the
-// data of one master).
+// data of one master). A node knows only its own writes, so it then waits briefly until the other nodes
+// have confirmed that the server has theirs too.
 
 // confirmationInterval is the pause between checks while a node waits for other nodes.
 const confirmationInterval = 50 * time.Millisecond
@@ -46,17 +47,19 @@ type guard struct {
 	log        *slog.Logger
 	readFormat func(context.Context) error
 
-	termPoll, confirmPoll poll // the previous replies for readTerm and confirm
+	// The checks repeat two scripts, whose replies rarely change. A poll keeps the previous reply.
+	termPoll, confirmPoll poll
 
-	checking chan struct{} // the lock for checks, and for the next two fields
-	identity string        // dataTracker.Identity of the data that the witness knows
-	clues    clues         // what helps to judge the current restart or failover
+	// checking is the lock for checks, and for the next two fields. It is a channel, so that a caller
+	// can stop waiting for it.
+	checking chan struct{}
+	identity string // the random ID of the data that the witness knows; emptying Redis changes it
+	clues    clues  // what helps to judge the current restart or failover, such as the waits so far
 
-	// isAlone means that this node is the only one that has used Redis in the last few seconds. The
-	// method confirm sets it.
-	isAlone atomic.Bool
-	// stop is the state that saveLastStop writes at shutdown, or nil. Each check updates it.
-	stop atomic.Pointer[lastStop]
+	// A node that stops saves its checkpoints in a file, so that its next process can tell whether Redis
+	// has lost data meanwhile (laststop.go). The checks update these fields for that purpose.
+	stop    atomic.Pointer[lastStop] // what the node would save now, or nil
+	isAlone atomic.Bool              // no other node has used Redis in the last few seconds
 }
 
 func newGuard(db database, data *dataTracker, readFormat func(context.Context) error, log *slog.Logger) *guard {
@@ -66,15 +69,16 @@ func newGuard(db database, data *dataTracker, readFormat func(context.Context) e
 	}
 }
 
-// readFormerMasters sets clues.formerMasters. It must be called before the node first writes the
-// format entry (see dataTracker). It ignores errors, because that write reports them.
+// readFormerMasters sets clues.formerMasters. Versions before 0.6.0 stored no term, and listed the
+// masters in the format entry (see dataTracker). So it must be called before the node first writes that
+// entry. It ignores errors, because that write reports them.
 func (g *guard) readFormerMasters(ctx context.Context) {
 	read := g.redis.B().Hget().Key(g.keyspace.formatName()).Field("masters").Build()
 	g.clues.formerMasters, _ = g.redis.pool.do(ctx, read)[0].ToString()
 }
 
 // start makes the first check. If that check fails, the guard refuses calls until a later one
-// succeeds. The argument dir is Config.Dir.
+// succeeds. The argument dir is Config.Dir, where the previous process may have saved its checkpoints.
 func (g *guard) start(ctx context.Context, dir string) {
 	ctx, cancel := context.WithTimeout(ctx, 5*probeTimeout)
 	defer cancel()
