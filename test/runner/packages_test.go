@@ -40,7 +40,7 @@ func TestListsNameExistingPackages(t *testing.T) {
 	t.Setenv("GOOS", "linux")
 	t.Setenv("GOFLAGS", "")
 	all := repositoryPackages(t)
-	for _, pattern := range slices.Concat(foldersOf(testsOf(ciList + crowdList)), core, deferred, quickFirst, withServers, alone, sequential, shortenedByRace, raceFirst) {
+	for _, pattern := range slices.Concat(foldersOf(testsOf(ciList+crowdList)), core, deferred, quickFirst, withServers, alone, sequential, shortenedByRace, raceFirst) {
 		if len(all.only([]string{pattern})) == 0 {
 			t.Errorf("%s matches no package with tests", pattern)
 		}
