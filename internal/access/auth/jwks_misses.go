@@ -13,21 +13,29 @@ import (
 // A miss is a token that no known public key has signed. The provider may have a new key, so a miss
 // causes a fetch. But anybody can send such tokens, so these fetches are limited.
 //
-// While the limit forbids a fetch, a new miss may still be valid, and its client is told to try
-// again. A repeated miss can be refused for good if a later fetch has not brought its key.
+// A miss is refused for good only if a fetch that began after the token was first seen has not
+// brought its key. As long as the limit allows it, even a repeated miss causes a fetch. While the
+// limit forbids that, the client of a miss without such a fetch is told to try again.
 
 var errRateLimited = errors.New("no known key has signed the token, and the keys were fetched just now: try again in some seconds")
 
+var errEarlierFetch = errors.New("the keys were requested before the token was seen")
+
 // refreshFor is called when the token t is a miss. It starts a fetch if the rate limit allows that,
-// or waits for the fetch in progress. It returns nil if a fetch has ended since the token was first
-// seen, even a failed one; see lastFailure. Otherwise it returns errRateLimited or the error of
-// ctx, and the token may be valid although no known key matches.
+// or waits for the fetch in progress. The caller then tries the keys again. If still none matches,
+// the result says what to do:
+//
+//	nil                           A fetch that began after the token was first seen has ended.
+//	                              Refuse the token for good, unless lastFailure reports an error.
+//	errEarlierFetch               The awaited fetch had begun before that. Call refreshFor again.
+//	errRateLimited, error of ctx  The token may be valid, so its client should try again.
 func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 	hash := sha256.Sum256(append([]byte(t.signed), t.signature...))
 
 	s.mu.Lock()
 	firstFetchAfterMiss := s.misses.note(hash, s.fetchesStarted+1)
 	isFetchedSinceMiss := s.fetchesEnded >= firstFetchAfterMiss
+	isLatestFetchEarlier := s.fetchesStarted < firstFetchAfterMiss
 	inProgress := s.fetching
 	startsFetch := false
 	if inProgress == nil {
@@ -44,7 +52,13 @@ func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 		s.fetch(context.WithoutCancel(ctx))
 		return nil
 	case inProgress != nil:
-		return s.awaitFetch(ctx, inProgress)
+		if err := s.awaitFetch(ctx, inProgress); err != nil {
+			return err
+		}
+		if isLatestFetchEarlier {
+			return errEarlierFetch
+		}
+		return nil
 	case isFetchedSinceMiss:
 		return nil
 	}

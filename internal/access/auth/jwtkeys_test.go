@@ -176,10 +176,12 @@ func TestStoppingNodeDoesNotWarnOfItsFetch(t *testing.T) {
 func TestReloadDuringAFetchStartsNoSecondOne(t *testing.T) {
 	withProvider(t, func(t *testing.T, p *provider, cfg auth.JWTConfig) {
 		p.wait = make(chan struct{})
-		j, token := newJWT(t, cfg), signEdDSA(t, newKey(), "1")
+		key := newKey() // The provider must have it, because a miss may cause a fetch of its own.
+		p.publish(http.StatusOK, jwksOf(map[string]any{"1": key}))
+		j, token := newJWT(t, cfg), signEdDSA(t, key, "1")
 		var clients sync.WaitGroup
 		for range 2 {
-			clients.Go(func() { wantCause(t, j, token, auth.ErrSignature, "a token of another key") })
+			clients.Go(func() { wantUser(t, j, token, "during a reload") })
 			synctest.Wait()
 			wantError(t, "Replace", j.Replace(t.Context(), cfg), nil)
 		}

@@ -3,6 +3,7 @@ package auth
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -65,13 +66,21 @@ func (s *jwtSettings) searchRemote(ctx context.Context, t *jws) remoteSearch {
 		return remoteSearch{isFound: true, key: key}
 	}
 
-	var refreshErr error
-	if !isJustFetched {
-		refreshErr = s.remote.refreshFor(ctx, t)
+	if isJustFetched {
+		return remoteSearch{tried: tried, outdated: s.remote.lastFailure()}
+	}
+
+	// A second round follows if the first has waited for a fetch that was too early for a new key.
+	// There is none after a failed fetch, so that an outage does not double the client's wait.
+	for {
+		refreshErr := s.remote.refreshFor(ctx, t)
 		tried = s.remote.usableKeys(s.maxAge)
 		if key, ok := t.findSigningKey(tried); ok {
 			return remoteSearch{isFound: true, key: key}
 		}
+		outdated := cmp.Or(s.remote.lastFailure(), refreshErr)
+		if !errors.Is(outdated, errEarlierFetch) {
+			return remoteSearch{tried: tried, outdated: outdated}
+		}
 	}
-	return remoteSearch{tried: tried, outdated: cmp.Or(s.remote.lastFailure(), refreshErr)}
 }
