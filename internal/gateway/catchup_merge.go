@@ -22,22 +22,28 @@ import (
 // Prev cannot reveal every gap, so appendPage has two more cases. Each notice contains an ID,
 // Gap.First: that of the next message in the store or, if there is none, the key's last stored ID.
 //
-// The merge compares these IDs:
+// These IDs say how far the client has got:
 //
-//	r.position  The store has been read up to here, so the next page begins after it.
+//	r.position  The store has been read up to here, so the next page begins after it. The last page
+//	            moves it to page.UpTo, where the subscription takes over.
 //	r.covered   The answer to the subscribe request has reported the gaps up to here, or 0.
 //	pm.reached  No notice is due up to here. It begins at the higher of the two above, and follows
 //	            the stored messages of the output, whether from the page or from the buffer.
 //	s.seen      The last message of the output, stored or not. It only prevents duplicates.
-//	page.From   Gap.First, if the read has found a gap before the page.
-//	page.Since  The store can tell what is missing only after this ID. It rises after a loss.
+//
+// These describe what the read has found:
+//
+//	page.From   The page's first message or, if the page is empty, the key's last stored ID. In both
+//	            cases, it is Gap.First for a gap before the page.
+//	page.Since  The store can tell what is missing only after this ID. It rises after a loss, which
+//	            shows in a comparison with r.since, its value at the previous page.
 type pageMerger struct {
 	l *loop
 	c *conn
 	s *subscription
 	r *catchUp
 
-	seenBefore int64 // s.seen before this page
+	seenBefore int64 // s.seen before this page; only for reports about slow clients
 	reached    int64 // the client has the stored messages up to this ID, or a notice for them
 	hasNotice  bool  // the client has got a notice, and no stored message since
 
@@ -56,15 +62,17 @@ func (pm *pageMerger) appendPage(page *channel.Page) {
 	r := pm.r
 	hasGap := r.startsWithGap(page)
 
-	// If Prev will not show where the gap lies, the notice comes before everything else. With a gap,
-	// page.From is the value for Gap.First.
+	// If Prev will not show where the gap lies, the notice comes before everything else.
 	if hasGap && !pm.canBufferLocateGap(page) {
 		pm.appendNotice(page.From)
 	}
 
 	// If all missed messages have left the store, none is there to name the last of them in Prev.
+	// This may follow the notice above. hasNotice then prevents a second one, until a stored message
+	// from the buffer has come between them.
 	if hasGap && len(page.Messages) == 0 {
-		pm.appendVanished(page.From)
+		lastMissed := page.From // because the page is empty
+		pm.appendVanished(lastMissed)
 	}
 
 	for i := range page.Messages {
@@ -86,11 +94,12 @@ func (pm *pageMerger) appendFromStore(m *message.Message) {
 // appendVanished deals with the missed messages up to the ID "last", none of which is in the store.
 // It appends those that are still buffered, and notices for the others.
 func (pm *pageMerger) appendVanished(last int64) {
+	gapFirst := last // The store has no next message that a notice could name.
 	for pm.r.buffer.hasBelow(last + 1) {
-		pm.appendWithNotice(pm.r.buffer.takeOldest(), last)
+		pm.appendWithNotice(pm.r.buffer.takeOldest(), gapFirst)
 	}
 	if pm.needsNoticeFor(last) {
-		pm.appendNotice(last)
+		pm.appendNotice(gapFirst)
 	}
 }
 
@@ -108,11 +117,12 @@ func (r *catchUp) startsWithGap(page *channel.Page) bool {
 	}
 
 	// At the previous page, the store knew all messages after the client's position, and now it does
-	// not. So some may have vanished without a trace. That does not matter to a client that skips to
-	// the newest message anyway.
-	storeKnewAll := r.started && r.since <= r.position
-	storeKnowsAll := page.Since <= r.position
-	return storeKnewAll && !storeKnowsAll && !r.newestOnly
+	// not. For example, the client is at 20, and Since has risen from 10 to 40, so a message 30 may
+	// have vanished without a trace. That does not matter to a client that skips to the newest
+	// message anyway.
+	knewAllBefore := r.started && r.since <= r.position
+	hasForgotten := page.Since > r.position
+	return knewAllBefore && hasForgotten && !r.newestOnly
 }
 
 // canBufferLocateGap reports whether the buffered messages can show where the gap before page lies,
@@ -131,12 +141,14 @@ func (pm *pageMerger) canBufferLocateGap(page *channel.Page) bool {
 		return false
 	}
 
-	// The page must name a message that the client lacks, or Prev would cause no notice at all.
-	lastMissing := page.From
+	// The buffer can only fill a gap that Prev shows, as the Prev of 4 does in the example. If the
+	// client has the message before the page, the gap was reported for another reason, and following
+	// Prev would omit a notice that is due.
+	lastBeforePage := page.From // An empty page comes after the key's last stored message.
 	if len(page.Messages) > 0 {
-		lastMissing = page.Messages[0].Prev
+		lastBeforePage = page.Messages[0].Prev
 	}
-	return lastMissing > pm.reached
+	return lastBeforePage > pm.reached
 }
 
 // skipReplaced corrects Prev in the buffered messages before "next", a message from the store.
@@ -152,6 +164,8 @@ func (r *catchUp) skipReplaced(next *message.Message) {
 			break
 		}
 		if m.Prev > highestValidPrev {
+			// m names a replaced message, which the store has skipped to arrive at next.Prev. So m gets
+			// that ID too. highestValidPrev is only a bound, and need not be the ID of a message.
 			corrected := *m // Buffered messages are shared.
 			corrected.Prev = next.Prev
 			r.buffer.messages[i] = &corrected
@@ -182,11 +196,11 @@ func (pm *pageMerger) appendRestOfBuffer() {
 	pm.r.buffer.removeAll()
 }
 
-// appendWithNotice appends m, after a notice if the client lacks the predecessor of m. The argument
-// "first" is Gap.First for that notice.
-func (pm *pageMerger) appendWithNotice(m *message.Message, first int64) {
+// appendWithNotice appends m, after a notice if the client lacks the predecessor of m. gapFirst is
+// Gap.First for that notice.
+func (pm *pageMerger) appendWithNotice(m *message.Message, gapFirst int64) {
 	if pm.needsNoticeFor(m.Prev) {
-		pm.appendNotice(first)
+		pm.appendNotice(gapFirst)
 	}
 	pm.appendMessage(m)
 
@@ -201,14 +215,14 @@ func (pm *pageMerger) appendWithNotice(m *message.Message, first int64) {
 func (pm *pageMerger) needsNoticeFor(id int64) bool { return id > pm.reached && !pm.hasNotice }
 
 // appendNotice appends the protocol's gap notice, with the given Gap.First.
-func (pm *pageMerger) appendNotice(first int64) {
+func (pm *pageMerger) appendNotice(gapFirst int64) {
 	pm.hasNotice = true
 	if pm.mustClose || !promise.GapNotices.IsKept() { // IsKept is false only in tests; see sendPage.
 		return
 	}
 
 	l, c := pm.l, pm.c
-	gap := Gap{Key: l.subs.NameOf(pm.s.ref).name, First: first}
+	gap := Gap{Key: l.subs.NameOf(pm.s.ref).name, First: gapFirst}
 	from := len(pm.out)
 	out, stays := l.protocolOf(c).Gap(Session{l, c}, pm.out, gap)
 	pm.out = l.encoder.Frame(c, out, from)
@@ -237,7 +251,8 @@ func (pm *pageMerger) appendMessage(m *message.Message) {
 // send sends the output to c.
 func (pm *pageMerger) send() {
 	l, c, s := pm.l, pm.c, pm.s
-	// A subscription with deltas keeps its last message, which would keep the whole page in memory.
+	// A subscription with deltas keeps its last message as the base of the next delta, which would
+	// keep the whole page in memory. ShareBase replaces that base with a shared copy, or drops it.
 	l.views.ShareBase(l, c, s)
 	if len(pm.out) == 0 {
 		return
