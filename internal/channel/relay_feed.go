@@ -38,6 +38,9 @@ func (h *Hub) BeginFeed(key string, upTo int64) {
 
 // mayLackBeforeFeed reports whether the relay c may lack stored messages that precede a feed which
 // begins after the ID upTo. The caller holds the bucket's lock.
+//
+// c.highWater follows all emitted messages, and the cursor only the stored ones. In a loaded
+// channel, the cursor is normally c.lastStored. Until then, c.highWater stands in for it.
 func (c *Channel) mayLackBeforeFeed(upTo int64) bool {
 	// A new relay without listeners simply starts where the feed does.
 	if !c.state.has(positioned) && c.listeners() == 0 {
@@ -49,7 +52,8 @@ func (c *Channel) mayLackBeforeFeed(upTo int64) bool {
 		return false
 	}
 
-	// A blocking read starts at an ID of its own, which may be below the cursor of a cold channel.
+	// A blocking read starts at an ID of its own. While the relay is not loaded, that ID may be below
+	// the cursor, so the cursor does not show what the read lacks.
 	readsMayLack := c.hasBlockingReads() && c.lastStored < upTo
 	isAboveCursor := c.lacks(upTo)
 	return isAboveCursor || readsMayLack
@@ -90,6 +94,9 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		return h.holdUntilSynced(c, m)
 	}
 
+	// Above, m.Prev was too high. It can also be too low, because a new feed may come from an owner
+	// that has read the key's last ID anew. The feed's later messages continue from its first stored
+	// one, so only that one is checked.
 	isFirstStoredOfFeed := c.state.has(feedRestarted) && m.Stored() && m.ID > c.highWater
 	if isFirstStoredOfFeed {
 		c.state &^= feedRestarted
@@ -104,8 +111,9 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	return h.emitter.emitFromFeed(c, m)
 }
 
-// holdUntilSynced holds back m, and schedules a read of the stored messages before it. Its result,
-// pushesWaiting, makes Hub.Flush wake the loaders. The caller holds the bucket's lock.
+// holdUntilSynced holds back m, and schedules a read of the stored messages before it. It returns
+// pushesWaiting, the bit of a SinkSet that stands for any work for the store, including reads, and
+// makes Hub.Flush wake the loaders. The caller holds the bucket's lock.
 func (h *Hub) holdUntilSynced(c *Channel, m *message.Message) SinkSet {
 	c.holdBack(m)
 	h.loader.requestSync(c)
@@ -121,7 +129,7 @@ func (r *relayTracker) handleFeedAsOwner(h *Hub, c *Channel, m *message.Message)
 		return 0
 	}
 	h.loader.requestSync(c)
-	return pushesWaiting
+	return pushesWaiting // wakes the loaders, as in holdUntilSynced
 }
 
 // These constants limit the held messages of a channel. Beyond them, the oldest are dropped. A

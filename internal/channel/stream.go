@@ -39,9 +39,9 @@ var errNoStreams = errors.New("this node does not serve streams")
 
 // streamRequest connects a push that Streams.Prepare has returned with its request.
 type streamRequest struct {
-	hub     *Hub
-	request *message.Push
-	write   message.StreamWrite
+	hub      *Hub
+	request  *message.Push // the original push, for Streams.Serve if the stream has changed
+	prepared message.StreamWrite
 }
 
 // startStreamRequest starts p, whose push is a message.StreamRequest.
@@ -54,13 +54,16 @@ func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
 		p.fail(err)
 		return 0
 	}
-	write := h.features.Streams.Prepare(p.push)
-	if write == nil {
+	prepared := h.features.Streams.Prepare(p.push)
+	if prepared == nil {
 		go h.serveStreamRequest(p, p.push)
 		return 0
 	}
-	p.stream = &streamRequest{hub: h, request: p.push, write: write}
-	p.push = write.Push()
+
+	// From here on, p carries the message to be stored instead of the request, and takes the way of an
+	// ordinary push. Because p.stream is set, its result goes to streamRequest.finish.
+	p.stream = &streamRequest{hub: h, request: p.push, prepared: prepared}
+	p.push = prepared.Push()
 	return h.startPush(p)
 }
 
@@ -68,9 +71,9 @@ func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
 // request again. Otherwise the request is answered.
 //
 // pendingPush.complete calls finish, usually with the bucket locked, so finish must not block. As
-// for any push, the code that completes p flushes p.call.from.
+// for any push, the code that completes p then wakes the event loop that started it.
 func (s *streamRequest) finish(p *pendingPush) {
-	s.write.Finish(p.result)
+	s.prepared.Finish(p.result)
 	if errors.Is(p.result.Err, message.ErrStreamChanged) {
 		go s.hub.serveStreamRequest(p, s.request)
 		return
@@ -84,22 +87,26 @@ func (h *Hub) serveStreamRequest(p *pendingPush, request *message.Push) {
 	ctx, cancel := context.WithTimeout(context.Background(), h.cfg.StoreTimeout)
 	defer cancel()
 
-	// The result of the request is counted in h.Stats, so its writes must not be counted too. Without
-	// a hub as its first argument, publish counts nothing.
+	// The result of the request is counted in h.Stats, so its writes must not be counted too.
+	var noCounter *Hub
 	writeUncounted := func(push message.Push) message.Result {
-		return h.publish(nil, []message.Push{push})[0]
+		return h.publish(noCounter, []message.Push{push})[0]
 	}
 	*p.result = h.features.Streams.Serve(ctx, request, writeUncounted)
 
 	p.call.completeOne()
-	h.Flush(p.call.from)
+	h.Flush(p.call.from) // the sink of the event loop that started p; empty for Hub.Publish
 }
 
 func (p *pendingPush) isOfStream() bool { return p.push.Meta.StreamKind() != message.NoStream }
 
 // postponeUntilSynced makes the channel read the store, because p follows a message that the
 // channel has not emitted yet. It puts p back into the queue, or fails p if that has happened too
-// often. p must be the only push of w, which takePushes ensures for a message of a stream.
+// often.
+//
+// The appender calls it while it builds w, the channel's part of a batch (appender_build.go). p must
+// be the only push of w. That holds because keyBatch.takePushes, which fills w from the channel's
+// queue, takes a message of a stream alone.
 func (w *keyBatch) postponeUntilSynced(p *pendingPush) {
 	w.channel.state |= needsSync
 	if p.mayRequeue() {
