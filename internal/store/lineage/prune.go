@@ -13,6 +13,7 @@ import (
 //	s price  10 10 30 40   a series, the versions of "price"  40 is gone, its current version
 //
 // A long series keeps its older IDs in further rows, its chunks. They are removed with the series.
+// Only a series of signals also loses old chunks while it is in use; see forgetChunks.
 
 // Each time pruneInterval rows have been added to a key, a replacement examines up to pruneRows
 // runs and as many series. So outdated rows are removed faster than new rows are added, and no
@@ -47,8 +48,9 @@ func (s *state) pruneRuns(w Writer) {
 	s.runCursor = next
 	for _, name := range names {
 		last := decodeID(name[len(runPrefix):])
-		// Up to s.adopted, a missing successor proves nothing, because it may have been replaced
-		// without the store's knowledge; see store.Lineage.Adopted.
+		// s.adopted is the last version that was stored without updating the rows, and was added to
+		// them later (adoptUpTo). Up to that ID, a successor may have been replaced although no run
+		// says so. A reader that skips it still needs this run, so its absence proves nothing.
 		if last > s.adopted && !hasSuccessor(w, last) {
 			w.DeleteRow(name)
 		}
@@ -61,6 +63,9 @@ const maxForgottenChunks = 512
 // forgetChunks removes the chunks of a series that have only IDs below the given one. It keeps the
 // first chunk, from which Export takes the ID with which the series begins. The argument "hash"
 // identifies the series, and "below" is the lowest ID that it must keep (store.SignalIDsFrom).
+//
+// This is not part of pruneIfDue, but happens whenever a series gets a new chunk. A signal may be
+// replaced forever, so its series would never be outdated, and would grow without end.
 func forgetChunks(w Writer, hash string, below int64) {
 	if below == 0 {
 		return // The series keeps all its IDs.
@@ -107,7 +112,9 @@ func Clear(w Writer) {
 
 // ClearIfExpired removes all rows of a key if all its versions have expired.
 func ClearIfExpired(w Writer, now time.Time) {
-	if s := readState(w); s.indexed > 0 && s.expires <= now.UnixMilli() {
+	s := readState(w)
+	hasVersions := s.indexed > 0 // Otherwise the key has no rows, and all fields of s are 0.
+	if hasVersions && s.expires <= now.UnixMilli() {
 		deleteRows(w, "")
 	}
 }

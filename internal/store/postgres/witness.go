@@ -14,6 +14,10 @@ import (
 //   - By transaction ID (xid). A number reaches the WAL before its commit does, so only the ID shows
 //     that the transaction has committed on the new server.
 //
+// The xid alone is not enough either. An empty transaction has none, a server cannot always tell its
+// status, and the new server may give the xid of a lost transaction to another one. The number is
+// compared with the last one that survived its term, which later commits do not change.
+//
 // A switchover is a planned failover: the primary is shut down, and a standby is promoted. An
 // asynchronous standby cannot know whether it got everything, so it assumes a loss unless all nodes
 // confirm the opposite. A node may confirm only if it has used the primary until its end:
@@ -35,10 +39,10 @@ const maxSwitchoverTime = time.Minute
 
 // A commit describes a durable write that the server has acknowledged to this node.
 type commit struct {
-	term   string // empty if there is no such write
-	number int64  // the result of number_commit_v1
-	xid    int64  // the ID of the transaction, or 0 if it was empty
-	time   int64  // the time of the commit, converted to a message ID
+	term     string // empty if there is no such write
+	number   int64  // the result of number_commit_v1
+	xid      int64  // the ID of the transaction, or 0 if it was empty
+	timeAsID int64  // the time of the commit, converted to a message ID
 
 	sent, acknowledged time.Time // by the monotonic clock
 }
@@ -62,23 +66,23 @@ type witness struct {
 // A testimony is a snapshot of a witness. It is passed to the SQL function enter_term_v3, which
 // decides whether data was lost.
 type testimony struct {
-	node    string  // see witness.node
-	term    string  // of the latest commit
-	number  int64   // of the latest commit
-	highest int64   // an upper bound for the IDs that this node has assigned; a loss must cover it
-	xids    []int64 // the transactions of witness.recent
-	sawEnd  bool    // see witness.sawEnd
+	node      string  // see witness.node
+	term      string  // of the latest commit
+	number    int64   // of the latest commit
+	highestID int64   // an upper bound for the IDs that this node has assigned; a loss must cover it
+	xids      []int64 // the transactions of witness.recent
+	sawEnd    bool    // see witness.sawEnd
 }
 
 func (w *witness) testify() testimony {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	t := testimony{
-		node:    w.node,
-		term:    w.latest.term,
-		number:  w.latest.number,
-		highest: max(w.latest.time, w.idLimit),
-		sawEnd:  w.sawEnd(),
+		node:      w.node,
+		term:      w.latest.term,
+		number:    w.latest.number,
+		highestID: max(w.latest.timeAsID, w.idLimit),
+		sawEnd:    w.sawEnd(),
 	}
 	for _, c := range w.recent {
 		if c.xid != 0 {
@@ -94,9 +98,9 @@ func (w *witness) sawEnd() bool {
 	if w.outage.IsZero() {
 		return false
 	}
-	lastUse := w.latest.sent.Add(w.slack)
-	noticedPromptly := w.outage.Sub(lastUse) <= maxBlindTime
-	isRecent := time.Since(lastUse) <= maxSwitchoverTime
+	lastUse := w.latest.sent
+	noticedPromptly := w.outage.Sub(lastUse) <= maxBlindTime+w.slack
+	isRecent := time.Since(lastUse) <= maxSwitchoverTime+w.slack
 	return noticedPromptly && isRecent
 }
 
