@@ -38,9 +38,10 @@ var (
 	}
 
 	// core has the packages whose quick tests CI also runs with the race detector, longest first.
+	// It lacks internal/node, for whose tests the detector would compile every feature and library.
 	core = []string{
 		"internal/gateway/...", "internal/store/pebble", "internal/cluster", "internal/channel",
-		"internal/node", "internal/cluster/link", "internal/cluster/overlap", "internal/cluster/serving",
+		"internal/cluster/link", "internal/cluster/overlap", "internal/cluster/serving",
 		"internal/store", "internal/store/memory", "internal/access/authority",
 	}
 
