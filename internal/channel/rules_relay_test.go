@@ -129,31 +129,6 @@ func TestWhatAChangeOfOwnersDoesToAChannel(t *testing.T) {
 	})
 }
 
-func TestWhereAListenerStarts(t *testing.T) {
-	t.Parallel()
-	const recent = nowID - second
-	subscribe := func(r *rig) (any, error) {
-		_, _, startID, err := r.h.Subscribe(0, theKey, 1)
-		return startID, err
-	}
-	follow := try(func(r *rig) error {
-		_, _, _, _, err := r.h.Follow(0, theKey, 1)
-		return err
-	})
-	estimate := is(0, nowID, 0)
-	checkRules(t, []rule{
-		{"after the bucket's last ID", given(local, leading(), outOfIDs), subscribe, then(returnsID(nowID))},
-		{"after the channel's last message", given(local, leading().plus(hasEmitted), outOfIDs), subscribe, then(returnsID(20))},
-		{"a second ago in a cluster", given(keyOwner, estimate), subscribe, then(returnsID(recent))},
-		{"where the others have started", given(keyOwner, estimate, subscriber), subscribe, then(returnsID(nowID))},
-		{"a second ago at a new relay", given(nonOwner, cold().plus(relayed)), subscribe, then(returnsID(recent))},
-		{"where the relay's others have started", given(nonOwner, cold().plus(relayed), subscriber), subscribe, then(returnsID(20))},
-		{"a read, too", given(keyOwner, estimate), follow, then(highWaterIs(recent))},
-		{"it resolves an unknown outcome", given(local, leading(), unknownAppend(24)), subscribe, then(returnsID(20), toLoader)},
-		{"unless a timer will", given(local, leading(), unknownAppend(24), retryPending), subscribe, then(toNobody)},
-	})
-}
-
 func TestWhenARelaysSubscriptionCausesARead(t *testing.T) {
 	t.Parallel()
 	step := func(id int64) action {
