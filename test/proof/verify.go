@@ -158,7 +158,8 @@ func (c *keyChecker) hasVanished(e event) bool {
 		return false
 	}
 	p := c.key.pushes[e.number]
-	return (p.unknownOutcomes > 0 || p.protocol.hidesRetries) && p.id != e.id
+	mayHaveUnknownOutcome := p.unknownOutcomes > 0 || p.protocol.hidesRetries
+	return mayHaveUnknownOutcome && p.id != e.id
 }
 
 // observe records an observation of the message with the given ID, and checks that it agrees with

@@ -36,7 +36,10 @@ func parseShortHeader(buf []byte) (value, n int) {
 		if c != '\r' || n > len(buf) { // The line does not end here, or its end is incomplete.
 			break
 		}
-		if digits == 0 || (digits > 1 && buf[1] == '0') { // The number is missing, or has a leading zero.
+		if digits == 0 { // The number is missing.
+			break
+		}
+		if digits > 1 && buf[1] == '0' { // The number has a leading zero.
 			break
 		}
 		return value, n
