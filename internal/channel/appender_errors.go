@@ -10,8 +10,9 @@ import (
 	"gopush/internal/store"
 )
 
-// An append has an entry for each push whose message is to be stored, and the store returns a result
-// for each entry. This file handles the results that are errors. chooseRetry picks one of two ways:
+// An append has an entry for each push whose message is to be stored, and the store returns a
+// result for each entry. This file handles the results that are errors. chooseRetry picks one of
+// two ways:
 //
 //   - The push is tried again. It goes back into the channel's queue with all later pushes, so that
 //     they keep their order (retryFrom).
@@ -99,7 +100,8 @@ func (w *keyBatch) requeue(pushes []*pendingPush) {
 }
 
 // failEntry fails the push p, for whose entry the store has returned err, and returns the cause.
-// firstErr is why an earlier push of the key has failed, or nil. The caller holds the bucket's lock.
+// firstErr is why an earlier push of the key has failed, or nil. The caller holds the bucket's
+// lock.
 //
 // Suppose that a key has the entries A and B, and that the disk is full. The store returns that
 // error for A, but only store.ErrOrder for B, whose Prev names A. The cause is the full disk in

@@ -42,10 +42,10 @@ func (c *Channel) lowestUnknownID() int64 {
 
 // resolveUnknown records that a conclusive read (loader.isReadConclusive) has settled the outcome.
 //
-// If the key has moved to another node since the append, c is a relay. It has then only assumed that
-// the new owner's claim makes the store refuse the append. But that owner claims the key at its next
-// push, which may not have come yet. So the relay must claim the key before it assigns another ID
-// itself. If the append is still applied, the safety net finds its message.
+// If the key has moved to another node since the append, c is a relay. It has then only assumed
+// that the new owner's claim makes the store refuse the append. But that owner claims the key at
+// its next push, which may not have come yet. So the relay must claim the key before it assigns
+// another ID itself. If the append is still applied, the safety net finds its message.
 func (c *Channel) resolveUnknown() {
 	if c.state.has(outcomeUnknown) && c.state.has(relayed) {
 		c.state |= notClaimed

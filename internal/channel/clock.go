@@ -17,8 +17,9 @@ import (
 //	──────┼───────────┼───────────┼───────────┼───────────┼──────> IDs
 //	  lowerBound     now       renewAt     reserve      limit
 //
-// renewAt and reserve are distances below the limit (limitMargins). When the clock passes the first,
-// a higher limit is requested. If none can be saved, IDs stop following the clock at the second.
+// renewAt and reserve are distances below the limit (limitMargins). When the clock passes the
+// first, a higher limit is requested. If none can be saved, IDs stop following the clock at the
+// second.
 //
 // The limit is saved in the store before it is used (clock_limit.go). After a restart, the highest
 // saved limit becomes the lower bound (clock_leap.go). New IDs are therefore higher than any ID

@@ -17,9 +17,9 @@ import (
 // assignBelow needs those for an unstored message that must precede an earlier one.
 //
 // A leap also moves the start ID of a subscriber that does not resume. Suppose that process A of a
-// deploy has just started or returned, and has not noticed process B. The start IDs of A can then be
-// about 15 seconds ahead, so B's new messages look older than the subscription. That is the exception
-// in docs/reference/guarantees.md#an-instance-that-is-frozen-or-cut-off.
+// deploy has just started or returned, and has not noticed process B. The start IDs of A can then
+// be about 15 seconds ahead, so B's new messages look older than the subscription. That is the
+// exception in docs/reference/guarantees.md#an-instance-that-is-frozen-or-cut-off.
 const (
 	minLowerBoundOffset     = int64(5 * time.Millisecond / message.IDTick)
 	maxLowerBoundOffset     = int64(35 * time.Millisecond / message.IDTick)

@@ -7,8 +7,9 @@ package channel
 // need them. In a cold channel, that is the ID after which the listeners began.
 func (c *Channel) cursor() int64 {
 	if c.state.has(loaded) {
-		// This is normally lastStored, because only unstored messages lie between it and highWater. But
-		// a relay may have moved highWater back to where its feed begins, and then lacks the rest.
+		// This is normally lastStored, because only unstored messages lie between it and highWater.
+		// But a relay may have moved highWater back to where its feed begins, and then lacks the
+		// rest.
 		return min(c.lastStored, c.highWater)
 	}
 	return c.highWater

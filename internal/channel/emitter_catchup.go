@@ -7,8 +7,8 @@ import (
 )
 
 // This file emits the messages that were not pushed on this node just now: those that a loader has
-// read from the store, and those of a relay's feed. While a loader reads, the messages of the feed are
-// held back, and are merged with its pages by ID:
+// read from the store, and those of a relay's feed. While a loader reads, the messages of the feed
+// are held back, and are merged with its pages by ID:
 //
 //	loader.sync ─> emitSyncPage for each page ─> finishSync, which emits the remaining held messages
 
@@ -77,8 +77,8 @@ func (e *emitter) finishSync(at location, last int64, isConclusive bool) (touche
 
 // restartEstimatedFeeds runs at the key's owner, when c has read the store. A feed that began while
 // the store was unreadable started at a guessed ID (Hub.beginEstimatedFeed), so its relay may lack
-// messages. Ending that feed makes the relay ask for a new one, and read the store. That is needless
-// if the key has no stored message. The caller holds the bucket's lock.
+// messages. Ending that feed makes the relay ask for a new one, and read the store. That is
+// needless if the key has no stored message. The caller holds the bucket's lock.
 func (e *emitter) restartEstimatedFeeds(c *Channel) (touched SinkSet) {
 	if c.extra == nil {
 		return 0
@@ -97,8 +97,8 @@ func (e *emitter) restartEstimatedFeeds(c *Channel) (touched SinkSet) {
 // up to m.ID have already been emitted. The caller holds the bucket's lock.
 func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet) {
 	if !m.Stored() {
-		// emitToKey checks Prev only in a stored message. In a feed, the Prev of an unstored one is the
-		// owner's last stored ID, and so reveals a missed message, too.
+		// emitToKey checks Prev only in a stored message. In a feed, the Prev of an unstored one is
+		// the owner's last stored ID, and so reveals a missed message, too.
 		touched = e.skipTo(c, m.Prev)
 	}
 	posted, _ := e.emitToKey(c, m)

@@ -41,7 +41,8 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 			continue
 		}
 
-		// If a key that had messages now looks new, recordOf checks whether the store has had a loss.
+		// If a key that had messages now looks new, recordOf checks whether the store has had a
+		// loss.
 		hadMessages := readTo > 0
 		record := h.reader.recordOf(ctx, info, nil, hadMessages)
 		h.Flush(l.finishReadMissed(h, at, record, isConclusive))

@@ -15,8 +15,9 @@ import (
 //	──── 20 ──────── 24 ──────── 40 ────> IDs
 //	  lost messages of the key   since
 //
-// The position 20 would get a gap notice. So would 24, at a node that has never seen that message. A
-// client that reloads its state after each gap would never get past it, so the position must be 40.
+// The position 20 would get a gap notice. So would 24, at a node that has never seen that message.
+// A client that reloads its state after each gap would never get past it, so the position must be
+// 40.
 
 // KeyPosition returns the ID from which a client can resume key without a gap, if it already has
 // the state that results from all stored messages.
@@ -91,8 +92,8 @@ func (h *Hub) usablePosition(since int64) int64 {
 		return 0
 	}
 
-	// Without a recent loss, "since" merely marks how long the store keeps records. It then advances
-	// with the clock, and the position would be outdated at once.
+	// Without a recent loss, "since" merely marks how long the store keeps records. It then
+	// advances with the clock, and the position would be outdated immediately.
 	now := h.clock.now()
 	if since <= message.IDAt(now.Add(-recordLifetime)) {
 		return 0

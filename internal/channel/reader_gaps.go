@@ -80,9 +80,9 @@ func beginsAnewAfter(id int64, found []message.Message) bool {
 // beginsChain reports whether the first of the messages has no predecessor.
 func beginsChain(messages []message.Message) bool { return len(messages) > 0 && messages[0].Prev == 0 }
 
-// lastLoss asks a store.LossChecker for the ID at which it has last lost its data, and returns 0 for
-// other stores. store.Info.Since can be lower, if the key was read or written before this node had
-// noticed the loss.
+// lastLoss asks a store.LossChecker for the ID at which it has last lost its data, and returns 0
+// for other stores. store.Info.Since can be lower, if the key was read or written before this node
+// had noticed the loss.
 func (r *reader) lastLoss(ctx context.Context) int64 {
 	s, ok := r.shared.(store.LossChecker)
 	if !ok {

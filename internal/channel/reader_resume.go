@@ -13,8 +13,9 @@ import (
 //	─────────────────────┼──────────────────────┼─────────────────────────┼─────────────────> IDs
 //	the client has these │ the pages have these │ none of these is stored │ these are posted
 //
-// The client sends "after", and the other two IDs are the readBounds. If "last" is above "after", the
-// client has missed a message. An empty page then means a gap, because that message no longer exists.
+// The client sends "after", and the other two IDs are the readBounds. If "last" is above "after",
+// the client has missed a message. An empty page then means a gap, because that message no longer
+// exists.
 
 // pageMessages is the maximum number of messages on a Page. It is needed besides pageBytes, because
 // each message takes memory in addition to its payload.
@@ -71,8 +72,8 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 			return Page{}, err
 		}
 	} else if first && !h.clock.hasOtherWriters() {
-		// The pin lets the channel keep the last ID that the read finds, so that the next client needs
-		// no read. That is safe because the channel sees every push.
+		// The pin lets the channel keep the last ID that the read finds, so that the next client
+		// needs no read. That is safe because the channel sees every push.
 		pinned := h.table.pin(key)
 		defer h.table.unpin(pinned)
 	}
@@ -87,8 +88,8 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 		return Page{}, err
 	}
 
-	// A page is overtaken if a newer version has just replaced the last missed message. It shows a gap
-	// although nothing is lost, so it is read again, including that version.
+	// A page is overtaken if a newer version has just replaced the last missed message. It shows a
+	// gap although nothing is lost, so it is read again, including that version.
 	isOvertaken, err := h.isOvertaken(ctx, key, bounds.last, &p)
 	if err != nil {
 		return Page{}, err
@@ -145,7 +146,8 @@ func (h *Hub) ResumeAtEnd(key string, id int64) (Page, bool) {
 	}
 
 	s := h.table.snapshotOf(key)
-	// A client at a later ID is at the end only if the store cannot have lost a message above that ID.
+	// A client at a later ID is at the end only if the store cannot have lost a message above that
+	// ID.
 	isAtEnd := id == s.lastStored || id > max(s.lastStored, h.reader.completeAfter.Load())
 	if !s.knowsLast() || !isAtEnd {
 		return Page{}, false

@@ -47,13 +47,14 @@ func (c *Channel) mayLackBeforeFeed(upTo int64) bool {
 		return false
 	}
 	// The relay has emitted exactly as far as the owner. Suppose that both have emitted the stored
-	// message 5 and the unstored 7. Nothing is missing, although upTo is above the cursor, which is 5.
+	// message 5 and the unstored 7. Nothing is missing, although upTo is above the cursor, which is
+	// 5.
 	if upTo == c.highWater {
 		return false
 	}
 
-	// A blocking read starts at an ID of its own. While the relay is not loaded, that ID may be below
-	// the cursor, so the cursor does not show what the read lacks.
+	// A blocking read starts at an ID of its own. While the relay is not loaded, that ID may be
+	// below the cursor, so the cursor does not show what the read lacks.
 	readsMayLack := c.hasBlockingReads() && c.lastStored < upTo
 	isAboveCursor := c.lacks(upTo)
 	return isAboveCursor || readsMayLack
@@ -95,8 +96,8 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	}
 
 	// Above, m.Prev was too high. It can also be too low, because a new feed may come from an owner
-	// that has read the key's last ID anew. The feed's later messages continue from its first stored
-	// one, so only that one is checked.
+	// that has read the key's last ID anew. The feed's later messages continue from its first
+	// stored one, so only that one is checked.
 	isFirstStoredOfFeed := c.state.has(feedRestarted) && m.Stored() && m.ID > c.highWater
 	if isFirstStoredOfFeed {
 		c.state &^= feedRestarted

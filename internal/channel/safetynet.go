@@ -21,12 +21,12 @@ import (
 //	an append has an unknown outcome ─────────┼─ is ahead ───>  behind after a delay ──> Resync
 //	the scan has reached the key ─────────────┘
 //
-// The scan passes over the keys with listeners, a few hundred per step. It covers only the keys that
-// this node owns, so that a cluster checks each key once. The relays get the repaired messages
+// The scan passes over the keys with listeners, a few hundred per step. It covers only the keys
+// that this node owns, so that a cluster checks each key once. The relays get the repaired messages
 // through their feeds.
 //
-// The scan runs only while a message may enter the store unnoticed, and for one pass more. That is so
-// until maxAppendDelay after any of these (keyScan.neededUntil):
+// The scan runs only while a message may enter the store unnoticed, and for one pass more. That is
+// so until maxAppendDelay after any of these (keyScan.neededUntil):
 //   - This node has started on a shared store that an earlier process has used.
 //   - Another process uses the store.
 //   - Too many keys have an append with an unknown outcome to list them all.

@@ -9,8 +9,9 @@ import (
 )
 
 // To check a key, the safety net compares its last ID in the store with that of its channel. This
-// file has two sources of keys to check: a slow scan of all keys (keyScan), and a frequent pass over
-// the few keys whose appends may still arrive (unknownKeys). Each step takes some keys from next.
+// file has two sources of keys to check: a slow scan of all keys (keyScan), and a frequent pass
+// over the few keys whose appends may still arrive (unknownKeys). Each step takes some keys from
+// next.
 
 const (
 	scanPause    = 5 * time.Minute // the pause between two passes over all keys
@@ -125,8 +126,8 @@ func (u *unknownKeys) review(h *Hub, key string, mayExpire bool) (needsCheck boo
 		return false
 	}
 
-	// Listeners would miss a late message, and a channel that counts as up to date would not look for
-	// it. Any other channel reads the store anyway before its next use.
+	// Listeners would miss a late message, and a channel that counts as up to date would not look
+	// for it. Any other channel reads the store anyway before its next use.
 	return c.listeners() > 0 || c.state.isUpToDate()
 }
 

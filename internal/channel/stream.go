@@ -60,8 +60,8 @@ func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
 		return 0
 	}
 
-	// From here on, p carries the message to be stored instead of the request, and takes the way of an
-	// ordinary push. Because p.stream is set, its result goes to streamRequest.finish.
+	// From here on, p carries the message to be stored instead of the request, and takes the way of
+	// an ordinary push. Because p.stream is set, its result goes to streamRequest.finish.
 	p.stream = &streamRequest{hub: h, request: p.push, prepared: prepared}
 	p.push = prepared.Push()
 	return h.startPush(p)
@@ -104,9 +104,9 @@ func (p *pendingPush) isOfStream() bool { return p.push.Meta.StreamKind() != mes
 // channel has not emitted yet. It puts p back into the queue, or fails p if that has happened too
 // often.
 //
-// The appender calls it while it builds w, the channel's part of a batch (appender_build.go). p must
-// be the only push of w. That holds because keyBatch.takePushes, which fills w from the channel's
-// queue, takes a message of a stream alone.
+// The appender calls it while it builds w, the channel's part of a batch (appender_build.go). p
+// must be the only push of w. That holds because keyBatch.takePushes, which fills w from the
+// channel's queue, takes a message of a stream alone.
 func (w *keyBatch) postponeUntilSynced(p *pendingPush) {
 	w.channel.state |= needsSync
 	if p.mayRequeue() {

@@ -92,7 +92,8 @@ func (h *Hub) SubscribedAfter(prefix, after string, limit int) (keys []string) {
 	return keys
 }
 
-// KeysWithListeners returns the keys whose new messages this node passes on, in no particular order.
+// KeysWithListeners returns the keys whose new messages this node passes on, in no particular
+// order.
 func (h *Hub) KeysWithListeners() (keys []string) {
 	for i := range h.table.buckets {
 		keys = h.table.buckets[i].appendKeys(keys, (*Channel).listeners)

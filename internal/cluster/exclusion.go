@@ -11,12 +11,12 @@ import (
 // exclusionBeats is how long a node stays excluded after its last refusal.
 const exclusionBeats = 10
 
-// exclusion records whether this node is excluded, or kept out. That is so while nodes that own keys
-// refuse it, and for exclusionBeats afterwards, because they may only be restarting.
+// exclusion records whether this node is excluded, or kept out. That is so while nodes that own
+// keys refuse it, and for exclusionBeats afterwards, because they may only be restarting.
 //
-// For example, n1 owns all keys, and refuses n2 because n2 has the wrong store. Then n1 restarts. If
-// n2 took over meanwhile, it would refuse n1 in turn, and the wrong settings would have won. So an
-// excluded node does not join by itself, and other nodes ignore its refusals.
+// For example, n1 owns all keys, and refuses n2 because n2 has the wrong store. Then n1 restarts.
+// If n2 took over meanwhile, it would refuse n1 in turn, and the wrong settings would have won. So
+// an excluded node does not join by itself, and other nodes ignore its refusals.
 type exclusion struct {
 	lastRefusal atomic.Pointer[time.Time] // nil unless this node is excluded
 }

@@ -12,7 +12,8 @@ import (
 // These times say how long a node keeps its keys although something speaks against it, in beats.
 const (
 	refusedBeats = 3 // while most nodes that own keys refuse it
-	// lastOwnerBeats replaces refusedBeats for the node that gives up its keys last (see givesUpLast).
+	// lastOwnerBeats replaces refusedBeats for the node that gives up its keys last (see
+	// givesUpLast).
 	lastOwnerBeats = 6
 	// conflictBeats applies while a node outside its static list owns keys too. By then, that node
 	// has given up its own keys if it must, and this node has noticed.
@@ -91,8 +92,8 @@ func (a *admission) giveUpKeys(ctx context.Context, reason error) {
 	a.setAdmissionError(ctx, reason)
 }
 
-// leaveRegistry removes this node from the registry. If that fails, the entry is removed later, when
-// the registry is reachable again.
+// leaveRegistry removes this node from the registry. If that fails, the entry is removed later,
+// when the registry is reachable again.
 func (a *admission) leaveRegistry(ctx context.Context) {
 	timeout := silentBeats * a.beat
 	if a.topology.Healthy() != nil {
@@ -106,8 +107,8 @@ func (a *admission) leaveRegistry(ctx context.Context) {
 }
 
 // givesUpLast reports whether this node, which owns keys but is refused, should wait for the
-// refusing nodes to give up their keys first. That keeps one node serving when all nodes refuse each
-// other, for example because each was given a different secret.
+// refusing nodes to give up their keys first. That keeps one node serving when all nodes refuse
+// each other, for example because each was given a different secret.
 func givesUpLast(self string, reason error, others []vote) bool {
 	// If the settings differ, such as the store, the other nodes would not find the messages that
 	// this node stores while it waits.

@@ -33,8 +33,8 @@ func (a *admission) Join(ctx context.Context) error {
 	return nil
 }
 
-// registerUntilAdmitted repeats register until this node is admitted, or until an error occurs, such
-// as the end of ctx.
+// registerUntilAdmitted repeats register until this node is admitted, or until an error occurs,
+// such as the end of ctx.
 func (a *admission) registerUntilAdmitted(ctx context.Context) error {
 	for {
 		isAdmitted, err := a.register(ctx)
@@ -66,8 +66,8 @@ func (a *admission) register(ctx context.Context) (isAdmitted bool, err error) {
 		return a.registerAsAdmitted(ctx)
 	}
 
-	// Otherwise the nodes that start together decide. They find each other only through the registry,
-	// so this node registers first, and asks them afterwards.
+	// Otherwise the nodes that start together decide. They find each other only through the
+	// registry, so this node registers first, and asks them afterwards.
 	if err := a.enterRegistry(ctx); err != nil {
 		return false, err
 	}

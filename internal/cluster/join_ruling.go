@@ -9,10 +9,10 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// A joining node asks the other nodes again and again, and each round ends with a ruling. Early votes
-// may mislead, because links are still being dialled and more nodes may be starting. So the less the
-// votes prove, the longer the node keeps asking before it acts on them. An owner is
-// a node that already owns keys:
+// A joining node asks the other nodes again and again, and each round ends with a ruling. Early
+// votes may mislead, because links are still being dialled and more nodes may be starting. So the
+// less the votes prove, the longer the node keeps asking before it acts on them. An owner is a node
+// that already owns keys:
 //
 //	Votes                                       | Ruling | After
 //	against this node, and an owner refuses     | reject | at once
@@ -24,12 +24,13 @@ import (
 //
 // A node passes only if checkSameRing, checkIsolation and its exclusion allow that, too.
 
-// These times limit how long a joining node waits for votes, in beats. Between them lies silentBeats,
-// after which a node that does not answer counts as dead.
+// These times limit how long a joining node waits for votes, in beats. Between them lies
+// silentBeats, after which a node that does not answer counts as dead.
 const (
 	startTogetherBeats = 1 // time for nodes that start together to find each other
-	// isolatedBeats applies if no node has accepted this one, and some registered nodes do not answer.
-	// The registry considers those nodes alive, so this node may be the one that is cut off.
+	// isolatedBeats applies if no node has accepted this one, and some registered nodes do not
+	// answer. The registry considers those nodes alive, so this node may be the one that is cut
+	// off.
 	isolatedBeats = 30
 )
 
@@ -73,8 +74,8 @@ func (a *admission) askForAdmission(ctx context.Context, waited time.Duration, a
 	return a.ruleOn(votes, int(waited/a.beat), asked)
 }
 
-// ruleOn returns the ruling on the given votes, after this node has been asking for the given number
-// of beats.
+// ruleOn returns the ruling on the given votes, after this node has been asking for the given
+// number of beats.
 func (a *admission) ruleOn(votes []vote, beats int, asked electorate) ruling {
 	if reason := checkMayJoin(a.name, votes); reason != nil {
 		return rejectAfter(beatsBeforeRejection(reason, votes), beats, reason)
@@ -90,8 +91,8 @@ func (a *admission) ruleOn(votes []vote, beats int, asked electorate) ruling {
 	if beats < a.beatsToAwaitVotes(votes, asked) {
 		return ruling{outcome: askAgain}
 	}
-	// A node is excluded for a while after owners have refused it. They may only be restarting, so it
-	// must not take over yet.
+	// A node is excluded for a while after owners have refused it. They may only be restarting, so
+	// it must not take over yet.
 	isAccepted := slices.ContainsFunc(votes, vote.isOwnerAccepting)
 	if a.voters.exclusion.isActive() && !isAccepted {
 		return ruling{outcome: askAgain}
@@ -114,8 +115,8 @@ func beatsBeforeRejection(reason error, votes []vote) int {
 	return startTogetherBeats
 }
 
-// beatsToAwaitVotes returns how long a joining node keeps asking before it relies on the given votes,
-// none of which keeps it out.
+// beatsToAwaitVotes returns how long a joining node keeps asking before it relies on the given
+// votes, none of which keeps it out.
 func (a *admission) beatsToAwaitVotes(votes []vote, asked electorate) int {
 	count := map[voteStatus]int{}
 	for _, o := range votes {

@@ -23,8 +23,8 @@ type lagStats struct {
 	recent map[string]*recentLags
 }
 
-// recentLags holds the largest delay of each second that lagWindow touches. The index is the Unix time
-// modulo the length.
+// recentLags holds the largest delay of each second that lagWindow touches. The index is the Unix
+// time modulo the length.
 type recentLags [lagWindow/time.Second + 1]worstLag
 
 type worstLag struct {
@@ -66,7 +66,8 @@ func (s *lagStats) record(name string, id int64, now time.Time) {
 }
 
 // addNodeLocked adds an entry for the named node. It first deletes the entries without a recent
-// message, because the map would otherwise keep growing as nodes are replaced by nodes with new names.
+// message, because the map would otherwise keep growing as nodes are replaced by nodes with new
+// names.
 func (s *lagStats) addNodeLocked(name string, now time.Time) *recentLags {
 	if s.recent == nil {
 		s.recent = map[string]*recentLags{}

@@ -80,8 +80,8 @@ func (idleHandler) Flush()             {}
 //	wrong-starting owns no keys, and has another secret
 //	wrong-excluded is kept out of the cluster, and has another secret
 //
-// The peers unlisted-owner and unlisted-starting cannot be dialled. They dial this node, which refuses
-// them because they are not in its list. A peer with any other name is like "owner".
+// The peers unlisted-owner and unlisted-starting cannot be dialled. They dial this node, which
+// refuses them because they are not in its list. A peer with any other name is like "owner".
 func among(t *testing.T, names string, test func(t *testing.T, s *surroundings)) {
 	synctest.Test(t, func(t *testing.T) {
 		s, self := new(surroundings), link.Hello{Name: "self", Instance: "self"}

@@ -28,7 +28,8 @@ func (p *Peers) sendToAll(ctx context.Context, send sendFunc) []string {
 	unlinked := p.unlinked(listed, linked)
 	failedUnlinked := p.sendToEach(ctx, unlinked, send)
 
-	// A node whose link is down is missing, unless its process has just been tried without that link.
+	// A node whose link is down is missing, unless its process has just been tried without that
+	// link.
 	untried := slices.DeleteFunc(linksDown, func(name string) bool { return hasName(unlinked, name) })
 	return sortedSet(slices.Concat(failedLinked, failedUnlinked, untried, unsure))
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// A node that crashes soon after each start would make its keys move back and forth. The other nodes
-// therefore remember its crashes, and it asks them before it joins. If it is unstable, it must first
-// prove that it keeps running.
+// A node that crashes soon after each start would make its keys move back and forth. The other
+// nodes therefore remember its crashes, and it asks them before it joins. If it is unstable, it
+// must first prove that it keeps running.
 
 // These times are in heartbeat intervals.
 const (
@@ -17,8 +17,8 @@ const (
 	probationBeats = 10 // how long an unstable node must run before it joins
 )
 
-// topicUnstable is the inquiry whether the node that the query names is unstable. The answer is empty
-// if it is not.
+// topicUnstable is the inquiry whether the node that the query names is unstable. The answer is
+// empty if it is not.
 const topicUnstable = "unstable"
 
 // isOnProbation reports whether this node must wait longer before it joins, because another node
@@ -37,8 +37,8 @@ func (a *admission) isOnProbation(ctx context.Context, waited time.Duration) boo
 	return isUnstable
 }
 
-// crashHistory remembers when the processes of other nodes have seemed to crash, whether or not their
-// keys were taken over.
+// crashHistory remembers when the processes of other nodes have seemed to crash, whether or not
+// their keys were taken over.
 type crashHistory struct {
 	unstableTime time.Duration // unstableBeats as a duration
 

@@ -24,7 +24,7 @@ func (rs *relays) Followed(name, key string, lastEmitted int64) {
 
 		r.wakeWaiters()
 		if l := rs.view.Load().links[name]; l != nil {
-			// The owner counts no subscribers for a new follow until it is told otherwise.
+			// The owner counts no subscribers for a new follow until this node sends a count.
 			if subscribers, _ := rs.hub.CountListeners(key); subscribers > 0 {
 				l.SetSubscriberCount(key, subscribers)
 			}

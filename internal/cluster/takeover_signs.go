@@ -24,7 +24,8 @@ const topicEnded = "ended"
 // evidenceBeats is the time within which a running process is seen to write to the store.
 const evidenceBeats = 3
 
-// findCrash reports whether the peer of l has newly crashed, and returns the instance of its process.
+// findCrash reports whether the peer of l has newly crashed, and returns the instance of its
+// process.
 func (o *takeovers) findCrash(ctx context.Context, l *link.Link) (instance string, hasCrashed bool) {
 	instance, isSuspected := o.suspects(l)
 	if !isSuspected || o.mayBeIsolated(l, instance) {
@@ -60,8 +61,8 @@ func (o *takeovers) mayBeIsolated(l *link.Link, instance string) bool {
 	if o.topology.countLinksUp() > 0 {
 		return false
 	}
-	// If only one other node owned keys, its crash explains why no link is left. If there were several,
-	// all of them would have had to crash.
+	// If only one other node owned keys, its crash explains why no link is left. If there were
+	// several, all of them would have had to crash.
 	v := o.topology.view.Load()
 	if otherOwners := len(v.links) - len(v.crashed); otherOwners <= 1 {
 		return false

@@ -10,8 +10,8 @@ import (
 
 // The methods in this file keep the links in step with the nodes that the registry reports.
 
-// dialPeers tells the links to dial the other gopush nodes among knownNodes. If a name occurs twice,
-// the first entry provides the addresses.
+// dialPeers tells the links to dial the other gopush nodes among knownNodes. If a name occurs
+// twice, the first entry provides the addresses.
 func (t *topology) dialPeers() {
 	var peers []link.Peer
 	for _, n := range t.knownNodes() {
@@ -23,8 +23,8 @@ func (t *topology) dialPeers() {
 	t.links.SetPeers(peers)
 }
 
-// knownNodes returns the nodes in the registry, in the view and in a static list, and then those that
-// are still linked, because a node that has left may still have clients.
+// knownNodes returns the nodes in the registry, in the view and in a static list, and then those
+// that are still linked, because a node that has left may still have clients.
 func (t *topology) knownNodes() []Node {
 	nodes := slices.Concat(t.registeredNodes(), t.view.Load().peers, t.list.nodes())
 	for _, l := range t.links.All() {
@@ -55,8 +55,8 @@ const newLinkTimeout = time.Second
 // refusalPollInterval is how often awaitNewLinks checks whether a new node has refused the link.
 const refusalPollInterval = newLinkTimeout / 50
 
-// awaitNewLinks waits up to newLinkTimeout for the links to those of the given nodes that are not in
-// the view yet.
+// awaitNewLinks waits up to newLinkTimeout for the links to those of the given nodes that are not
+// in the view yet.
 func (t *topology) awaitNewLinks(ctx context.Context, nodes []Node) {
 	ctx, cancel := context.WithTimeout(ctx, newLinkTimeout)
 	defer cancel()
@@ -77,7 +77,8 @@ func (t *topology) awaitNewLinks(ctx context.Context, nodes []Node) {
 // isDialling reports whether the link to n is not up yet, but may still come up.
 //
 // A refused link is not waited for, because this node cannot register while it waits. If it
-// registered late, nodes that start at the same time would decide who is admitted without seeing it.
+// registered late, nodes that start at the same time would decide who is admitted without seeing
+// it.
 func (t *topology) isDialling(n Node) bool {
 	l := t.links.To(n.Name)
 	if n.Self || n.Legacy || l == nil {

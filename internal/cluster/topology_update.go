@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// The view is an immutable snapshot of who owns which key, and each change replaces it. Its "nodes" are
-// all that are registered, and its "peers" those that run gopush and can thus own keys. Its "self" is
-// this node's name while it is in the ring, and otherwise "".
+// The view is an immutable snapshot of who owns which key, and each change replaces it. Its "nodes"
+// are all that are registered, and its "peers" those that run gopush and can thus own keys. Its
+// "self" is this node's name while it is in the ring, and otherwise "".
 //
-// A report of the registry moves keys only after two waits, during which t.mu is not held. Pushes on a
-// silent link to a removed node must return first, or later ones would overtake them. And the links to
-// new nodes get time to come up, so that pushes can be forwarded to them.
+// A report of the registry moves keys only after two waits, during which t.mu is not held. Pushes
+// on a silent link to a removed node must return first, or later ones would overtake them. And the
+// links to new nodes get time to come up, so that pushes can be forwarded to them.
 
 // run keeps the view up to date until ctx ends.
 func (t *topology) run(ctx context.Context) {

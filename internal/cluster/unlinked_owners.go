@@ -68,7 +68,8 @@ func (u *unlinkedOwners) makePass(ctx context.Context, hub *channel.Hub) {
 	hasLease := u.processes.Err() == nil // A full comparison waits until the lease is back.
 	if u.isFullComparisonDue && hasLease {
 		err := hub.ResyncAll(ctx)
-		// Messages may be missed until the registry or the link is back, so another comparison follows.
+		// Messages may be missed until the registry or the link is back, so another comparison
+		// follows.
 		u.isFullComparisonDue = err != nil || hasLostRegistryAndLink
 		return
 	}

@@ -19,8 +19,8 @@ import (
 //	is down, and nothing listens at the address  voteAbsent
 //	brings no answer for any other reason        voteSilent
 //
-// A vote also says whether its node has joined, and so owns keys. While such a node runs, the others
-// have no say (checkMayJoin). A node is excluded if nodes that own keys refuse it.
+// A vote also says whether its node has joined, and so owns keys. While such a node runs, the
+// others have no say (checkMayJoin). A node is excluded if nodes that own keys refuse it.
 
 // voters finds out whether the other nodes accept this one.
 type voters struct {
@@ -72,8 +72,8 @@ func (vs *voters) otherNodes() (others []Node) {
 	return others
 }
 
-// requestVote returns the vote of the named node. Only a linked node can be asked. For any other, the
-// reason why the link is down counts as its vote.
+// requestVote returns the vote of the named node. Only a linked node can be asked. For any other,
+// the reason why the link is down counts as its vote.
 func (vs *voters) requestVote(ctx context.Context, name string, asked electorate) vote {
 	l := vs.links.To(name)
 	if l == nil {
@@ -83,8 +83,8 @@ func (vs *voters) requestVote(ctx context.Context, name string, asked electorate
 		return askLinkedNode(ctx, l)
 	}
 
-	// Expired certificates must not keep nodes from starting together. Towards a running cluster they
-	// count as a refusal, because this node would only take keys away from it.
+	// Expired certificates must not keep nodes from starting together. Towards a running cluster
+	// they count as a refusal, because this node would only take keys away from it.
 	if l.Expired() && asked == allNodes {
 		return vote{name: name, status: voteAbsent}
 	}
@@ -96,13 +96,13 @@ func (vs *voters) requestVote(ctx context.Context, name string, asked electorate
 
 // weighRefusal returns the vote that the refusal of the peer of l counts as.
 func (vs *voters) weighRefusal(l *link.Link, refusal vote, asked electorate) vote {
-	// An excluded node must not keep out an owner that is back from a restart. So its refusal counts
-	// only against a node that is excluded too; see exclusion.
+	// An excluded node must not keep out an owner that is back from a restart. So its refusal
+	// counts only against a node that is excluded too; see exclusion.
 	if l.RefusedByExcludedNode() && !vs.exclusion.isActive() {
 		return vote{name: refusal.name, status: voteAbsent}
 	}
-	// If a certificate is not trusted, the peer cannot say whether it owns keys. Assume that it does if
-	// it has registered before this node.
+	// If a certificate is not trusted, the peer cannot say whether it owns keys. Assume that it
+	// does if it has registered before this node.
 	if l.Untrusted() && asked == runningCluster {
 		refusal.joined = true
 	}

@@ -81,8 +81,8 @@ func (k *Keys) runWaiting(ctx context.Context) {
 	k.failWaiting(k.waiting.takeArrived(queue))
 }
 
-// makePass assigns the waiting pushes to their current owners, and releases those that need not wait
-// any longer. It returns the others.
+// makePass assigns the waiting pushes to their current owners, and releases those that need not
+// wait any longer. It returns the others.
 func (k *Keys) makePass(ctx context.Context, queue []*ownerBatch) (stillWaiting []*ownerBatch) {
 	v := k.topology.view.Load()
 

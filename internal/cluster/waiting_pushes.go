@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxWaitingBytes limits the memory of the waiting pushes. Further pushes fail at once. It is
-	// below the limit of a link's queue, so that one new owner can take them all.
+	// maxWaitingBytes limits the memory of the waiting pushes. Further pushes fail immediately. It
+	// is below the limit of a link's queue, so that one new owner can take them all.
 	maxWaitingBytes = 32 << 20
 	// waitingPushOverhead is the approximate memory of a waiting push without its key and payload.
 	waitingPushOverhead = 512

@@ -123,7 +123,8 @@ var (
 	instruction = regexp.MustCompile(`(?i)^(create|generate|set|put|enter|insert|your)([ _-][a-z\d.]+){2}`)
 	// "dev-secret-change-me", "pleaseChangeThis", "changeit", "replace_in_production"
 	changeMe = regexp.MustCompile(`(?i)(change|replace)[ _.-]*(me|this|it|(in|for|before)[ _.-]*prod)`)
-	// These words ask for no change, but changeMe would match "exchange-messages" and "replacement".
+	// These words ask for no change, but changeMe would match "exchange-messages" and
+	// "replacement".
 	otherWord = regexp.MustCompile(`(?i)(ex|inter)change|replacement`)
 	// "<YOUR_JWT_SECRET_HERE>"
 	inBrackets = regexp.MustCompile(`^<[\pL\d_ ,.:/'()-]+>$`)

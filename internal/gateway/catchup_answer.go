@@ -7,8 +7,9 @@ import (
 )
 
 // Some protocols put the first missed messages, and any gap, into the answer to a subscription
-// (Join.Check). The gateway reads that first page into j.first before it subscribes, and sets j.HasGap
-// if the page has a gap (catchup_firstpage.go). One turn of the loop then takes these steps:
+// (Join.Check). The gateway reads that first page into j.first before it subscribes, and sets
+// j.HasGap if the page has a gap (catchup_firstpage.go). One turn of the loop then takes these
+// steps:
 //
 //  1. StartAfterFirstPage starts a catch-up before the first page, and chooses the messages for the
 //     answer.
@@ -16,7 +17,8 @@ import (
 //  3. SkipAnswered moves the catch-up past those messages, so that it sends only the others.
 
 // StartAfterFirstPage starts the catch-up of s, a new subscription of c whose first page has been
-// read. It sets j.Missed and j.More for the answer, and also j.HasGap if j resumes from a future ID.
+// read. It sets j.Missed and j.More for the answer, and also j.HasGap if j resumes from a future
+// ID.
 func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Join) {
 	start := chooseStart(l, s, j)
 	r := cu.startAt(l, c, s, start.position)
@@ -52,8 +54,8 @@ type catchUpStart struct {
 func chooseStart(l *loop, s *subscription, j *Join) catchUpStart {
 	wanted := wantedPosition(j)
 
-	// A store that has lost data gives each key an imaginary last message, whose ID is Page.Since. A
-	// client may resume from that ID, even if it is ahead of the clock.
+	// A store that has lost data gives each key an imaginary last message, whose ID is Page.Since.
+	// A client may resume from that ID, even if it is ahead of the clock.
 	isFuture := wanted != j.first.since && isFutureID(l, s, wanted)
 
 	// After an answer that reports a gap, the client application reloads its state. So it needs no
@@ -70,11 +72,12 @@ func chooseStart(l *loop, s *subscription, j *Join) catchUpStart {
 	return catchUpStart{position: wanted}
 }
 
-// wantedPosition returns the ID after which the client of j wants messages. That is usually j.After,
-// which the client has sent.
+// wantedPosition returns the ID after which the client of j wants messages. That is usually
+// j.After, which the client has sent.
 //
-// In two cases, the position moves past the messages that no longer exist, so that the catch-up does
-// not report them as a gap. For example, it moves from 2 to just before 7 if the page begins with 7.
+// In two cases, the position moves past the messages that no longer exist, so that the catch-up
+// does not report them as a gap. For example, it moves from 2 to just before 7 if the page begins
+// with 7.
 func wantedPosition(j *Join) int64 {
 	answerReportsThem := j.HasGap
 	wantsWhateverIsStored := j.After == 0
@@ -85,11 +88,11 @@ func wantedPosition(j *Join) int64 {
 }
 
 // maxUnsentReplies is the amount of queued output above which an answer gets no missed messages. It
-// is not 0, because the engine "net" queues every reply, even if the client reads at once.
+// is not 0, because the engine "net" queues every reply, even if the client reads immediately.
 const maxUnsentReplies = 4 << 10
 
-// fitIntoAnswer returns those messages of the page that c may get in the answer, and reports whether
-// it has missed more. The catch-up reads the others again later.
+// fitIntoAnswer returns those messages of the page that c may get in the answer, and reports
+// whether it has missed more. The catch-up reads the others again later.
 func (cu *catchUps) fitIntoAnswer(l *loop, c *conn, page *firstPage) (missed []message.Message, hasMore bool) {
 	// The checks below look at the socket and the queue of c, which lack the output that is still
 	// in the loop's batch.
@@ -112,17 +115,19 @@ func (r *catchUp) noteAnswer(page *firstPage, messages int, hasMore bool) {
 	// If the answer has the whole backlog, r may need no read at all (findEnd).
 	r.isAnswered = !hasMore
 
-	// If the backlog was too long for a short read, r tries none while a part of that backlog is left.
+	// If the backlog was too long for a short read, r tries none while a part of that backlog is
+	// left.
 	r.isLong = hasMore && page.isLong
 
-	// If the key is a cache, a resuming client gets only the newest missed message, and from then on
-	// every message. The catch-up must skip to the newest one only if the answer had no room for it.
+	// If the key is a cache, a resuming client gets only the newest missed message, and from then
+	// on every message. The catch-up must skip to the newest one only if the answer had no room for
+	// it.
 	lacksNewest := hasMore && messages == 0
 	r.newestOnly = r.newestOnly && lacksNewest
 }
 
-// withoutExcludedControls returns the messages without those control messages of streams that c does
-// not get. It does not change the slice.
+// withoutExcludedControls returns the messages without those control messages of streams that c
+// does not get. It does not change the slice.
 func withoutExcludedControls(l *loop, c *conn, messages []message.Message) []message.Message {
 	excluded := func(m message.Message) bool { return m.IsControl() && isExcluded(l, c, &m) }
 	if !slices.ContainsFunc(messages, excluded) {

@@ -51,14 +51,16 @@ func (b *liveBuffer) removeAll() {
 	b.bytes = 0
 }
 
-// Buffer adds new messages to the buffer of r, and then drops messages until c is within its limits.
+// Buffer adds new messages to the buffer of r, and then drops messages until c is within its
+// limits.
 func (cu *catchUps) Buffer(l *loop, c *conn, r *catchUp, messages []*message.Message) {
 	b := &r.buffer
 	for _, m := range messages {
 		b.add(m)
 	}
 
-	// While the kernel's memory is short, stored messages wait in the store, apart from about a page.
+	// While the kernel's memory is short, stored messages wait in the store, apart from about a
+	// page.
 	for l.g.sockets.IsShort() && b.bytes > shortPage && b.messages[0].Stored() {
 		cu.dropOldest(l, c, b)
 	}

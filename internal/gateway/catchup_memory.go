@@ -58,9 +58,9 @@ func (cu *catchUps) numSendable(l *loop, c *conn, missed []message.Message) (n i
 	return n
 }
 
-// reserveForPage raises the estimate of r if the page that has just been read exceeds it. It reports
-// whether the memory budget allows c to keep that page. The read has ended, so the old estimate no
-// longer counts as used (see size), and the whole page must fit.
+// reserveForPage raises the estimate of r if the page that has just been read exceeds it. It
+// reports whether the memory budget allows c to keep that page. The read has ended, so the old
+// estimate no longer counts as used (see size), and the whole page must fit.
 func (cu *catchUps) reserveForPage(l *loop, c *conn, r *catchUp, page *channel.Page) bool {
 	// A huge page counts as only half of the budget for catch-ups, or it would wait forever.
 	size := l.g.memory.CapPage(sizeOf(page.Messages))

@@ -10,8 +10,8 @@ import (
 // that is in both is sent once.
 //
 // It also places the gap notices, by one rule: each message names the previous stored message in
-// Prev, and a notice belongs before a message whose predecessor the client lacks. A message that has
-// left the store is not missing if it is still buffered. For example, with the IDs 1 to 6:
+// Prev, and a notice belongs before a message whose predecessor the client lacks. A message that
+// has left the store is not missing if it is still buffered. For example, with the IDs 1 to 6:
 //
 //	                 usually        if 2 to 5 have left the store
 //	the client has   1              1
@@ -67,9 +67,9 @@ func (pm *pageMerger) appendPage(page *channel.Page) {
 		pm.appendNotice(page.From)
 	}
 
-	// If all missed messages have left the store, none is there to name the last of them in Prev.
-	// This may follow the notice above. hasNotice then prevents a second one, until a stored message
-	// from the buffer has come between them.
+	// If all missed messages have left the store, no message remains whose Prev refers to the last
+	// of them. This may follow the notice above. hasNotice then prevents a second one, until a
+	// stored message from the buffer has come between them.
 	if hasGap && len(page.Messages) == 0 {
 		lastMissed := page.From // because the page is empty
 		pm.appendVanished(lastMissed)
@@ -105,7 +105,8 @@ func (pm *pageMerger) appendVanished(last int64) {
 
 // startsWithGap reports whether the store may lack messages that precede those of page.
 func (r *catchUp) startsWithGap(page *channel.Page) bool {
-	// The client has resumed from an ID that was never assigned, so nobody knows what it has missed.
+	// The client has resumed from an ID that was never assigned, so nobody knows what it has
+	// missed.
 	if r.isFutureID {
 		return true
 	}
@@ -116,10 +117,10 @@ func (r *catchUp) startsWithGap(page *channel.Page) bool {
 		return true
 	}
 
-	// At the previous page, the store knew all messages after the client's position, and now it does
-	// not. For example, the client is at 20, and Since has risen from 10 to 40, so a message 30 may
-	// have vanished without a trace. That does not matter to a client that skips to the newest
-	// message anyway.
+	// At the previous page, the store knew all messages after the client's position, and now it
+	// does not. For example, the client is at 20, and Since has risen from 10 to 40, so a message
+	// 30 may have vanished without a trace. That does not matter to a client that skips to the
+	// newest message anyway.
 	knewAllBefore := r.started && r.since <= r.position
 	hasForgotten := page.Since > r.position
 	return knewAllBefore && hasForgotten && !r.newestOnly
@@ -128,8 +129,8 @@ func (r *catchUp) startsWithGap(page *channel.Page) bool {
 // canBufferLocateGap reports whether the buffered messages can show where the gap before page lies,
 // or even that nothing is missing. If not, the notice must come before all messages.
 //
-// For example, the client has 1, the buffer has 2 and 3, and the page begins with 4. The read reports a
-// gap, but Prev leads from 4 through 3 and 2 back to 1, so the client needs no notice.
+// For example, the client has 1, the buffer has 2 and 3, and the page begins with 4. The read
+// reports a gap, but Prev leads from 4 through 3 and 2 back to 1, so the client needs no notice.
 func (pm *pageMerger) canBufferLocateGap(page *channel.Page) bool {
 	// Prev does not reveal the messages that the store has lost, for example in a restore.
 	r := pm.r
@@ -142,8 +143,8 @@ func (pm *pageMerger) canBufferLocateGap(page *channel.Page) bool {
 	}
 
 	// The buffer can only fill a gap that Prev shows, as the Prev of 4 does in the example. If the
-	// client has the message before the page, the gap was reported for another reason, and following
-	// Prev would omit a notice that is due.
+	// client has the message before the page, the gap was reported for another reason, and
+	// following Prev would omit a notice that is due.
 	lastBeforePage := page.From // An empty page comes after the key's last stored message.
 	if len(page.Messages) > 0 {
 		lastBeforePage = page.Messages[0].Prev
@@ -153,19 +154,21 @@ func (pm *pageMerger) canBufferLocateGap(page *channel.Page) bool {
 
 // skipReplaced corrects Prev in the buffered messages before "next", a message from the store.
 //
-// If message 5 has replaced message 2, the store skips 2, so that the Prev of 5 is 1. But a buffered,
-// unstored message 3 still names 2. The client never gets 2, and would take that for a gap.
+// If message 5 has replaced message 2, the store skips 2, so that the Prev of 5 is 1. But a
+// buffered, unstored message 3 still names 2. The client never gets 2, and would take that for a
+// gap.
 func (r *catchUp) skipReplaced(next *message.Message) {
-	// The page has nothing between r.position and next, so a higher Prev is valid only if it names a
-	// stored message in the buffer.
+	// The page has nothing between r.position and next, so a higher Prev is valid only if it names
+	// a stored message in the buffer.
 	highestValidPrev := max(next.Prev, r.position)
 	for i, m := range r.buffer.messages {
 		if m.ID >= next.ID {
 			break
 		}
 		if m.Prev > highestValidPrev {
-			// m names a replaced message, which the store has skipped to arrive at next.Prev. So m gets
-			// that ID too. highestValidPrev is only a bound, and need not be the ID of a message.
+			// m names a replaced message, which the store has skipped to arrive at next.Prev. So m
+			// gets that ID too. highestValidPrev is only a bound, and need not be the ID of a
+			// message.
 			corrected := *m // Buffered messages are shared.
 			corrected.Prev = next.Prev
 			r.buffer.messages[i] = &corrected
@@ -258,8 +261,8 @@ func (pm *pageMerger) send() {
 		return
 	}
 
-	// The page size and the limits on buffered messages already bound this output, so it is exempt from
-	// the limits on pending output.
+	// The page size and the limits on buffered messages already bound this output, so it is exempt
+	// from the limits on pending output.
 	const countedMessages = 0
 	l.sender.SetPosition(c, s, pm.seenBefore) // Operators see which message a slow client got last.
 	l.sender.Send(l, c, pm.out, countedMessages)

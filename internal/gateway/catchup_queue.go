@@ -37,7 +37,8 @@ func (cu *catchUps) waitForMemory(l *loop, c *conn, r *catchUp) {
 	cu.waiting.Add(l.peers.Address(l, c), c.id)
 	l.g.Stats.WaitingForMemory.Add(1)
 
-	// If the queue has twice as many entries as the loop has connections, most of them are outdated.
+	// If the queue has twice as many entries as the loop has connections, most of them are
+	// outdated.
 	if cu.waiting.Len() > 2*int(l.load.Load()) {
 		cu.pruneWaiting(l)
 	}
@@ -89,9 +90,9 @@ func (cu *catchUps) continueNext(l *loop) (mayGoOn bool) {
 	return true
 }
 
-// overtakeTopAddress takes the first entry that is not of the top address, and closes connections of
-// the top address to get memory for it. The result is that of continueNext. The memory becomes free
-// only later, so the caller may go on only if the entry was outdated and needed none.
+// overtakeTopAddress takes the first entry that is not of the top address, and closes connections
+// of the top address to get memory for it. The result is that of continueNext. The memory becomes
+// free only later, so the caller may go on only if the entry was outdated and needed none.
 func (cu *catchUps) overtakeTopAddress(l *loop) (mayGoOn bool) {
 	top := l.g.memory.FindTopAddress() // nil also while the search for it is in progress
 	if top == nil {
@@ -114,8 +115,8 @@ func (cu *catchUps) overtakeTopAddress(l *loop) (mayGoOn bool) {
 	return false
 }
 
-// continueOne reads the next page for an entry that has been taken from the queue, unless the entry is
-// outdated. The caller has found or freed the memory for that page.
+// continueOne reads the next page for an entry that has been taken from the queue, unless the entry
+// is outdated. The caller has found or freed the memory for that page.
 func (cu *catchUps) continueOne(l *loop, id id) {
 	l.g.Stats.WaitingForMemory.Add(-1)
 	c := cu.findWaiting(l, id)
@@ -135,8 +136,8 @@ func (cu *catchUps) continueOne(l *loop, id id) {
 // maxShortageWait, while no waiting catch-up of any loop has obtained memory. All loops count,
 // because a loop that frees memory gives it to its own catch-ups before the other loops notice.
 func (cu *catchUps) isStalled(l *loop) bool {
-	// The longer wait applies while the kernel's memory is short, and for a while afterwards, because
-	// the clients still need time to receive the pages that were held back.
+	// The longer wait applies while the kernel's memory is short, and for a while afterwards,
+	// because the clients still need time to receive the pages that were held back.
 	wait := maxMemoryWait
 	if time.Since(cu.lastShortage) < maxMemoryWait {
 		wait = maxShortageWait

@@ -19,8 +19,8 @@ import (
 // findEnd reports whether the node knows, without a read, that r has no stored message left to get.
 // If so, it also returns the empty last page.
 func (r *catchUp) findEnd(l *loop) (emptyPage channel.Page, isAtEnd bool) {
-	// The answer to the subscription had all missed messages, and nothing was stored between reading
-	// them and subscribing.
+	// The answer to the subscription had all missed messages, and nothing was stored between
+	// reading them and subscribing.
 	if r.isAnswered && l.g.cfg.Keys.IsCurrent(r.key(l), r.position) {
 		return channel.Page{Last: true, Since: r.since}, true
 	}
@@ -50,9 +50,9 @@ func (cu *catchUps) skipRead(l *loop, c *conn, r *catchUp, emptyPage channel.Pag
 	}})
 }
 
-// readPage starts reading the next page of r in the pool. It first tries a short read, which fetches
-// a small backlog at once and reserves less memory. If the backlog is too long for that, it reads
-// again in the ordinary way.
+// readPage starts reading the next page of r in the pool. It first tries a short read, which
+// fetches a small backlog at once and reserves less memory. If the backlog is too long for that, it
+// reads again in the ordinary way.
 func (cu *catchUps) readPage(l *loop, c *conn, r *catchUp) {
 	r.waitsFor = forRead
 	r.isAnswered = false

@@ -34,8 +34,8 @@ import "time"
 //     exceeded. During a shortage, pushes first wait for up to maxMemoryWait (fanout.waitsForQueues).
 //
 // Catch-ups never exceed max_memory_bytes, and could wait forever for memory that no client frees.
-// So case 4 also applies when no waiting catch-up has advanced for some seconds (catchUps.isStalled),
-// or immediately if another address has nearly all of the memory.
+// So case 4 also applies when no waiting catch-up has advanced for some seconds
+// (catchUps.isStalled), or immediately if another address has nearly all of the memory.
 //
 // Two other closes have the reason Slow although they do not depend on the queue: a catch-up has a
 // gap that the protocol cannot report (catchup.go), or too many steps wait (Session.Do).

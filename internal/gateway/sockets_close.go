@@ -11,8 +11,8 @@ import (
 	"gopush/internal/gateway/poll"
 )
 
-// A client is stalled if its output does not advance: either its program does not read, or its machine
-// is silent. That output holds two kinds of memory, each with its own limit:
+// A client is stalled if its output does not advance: either its program does not read, or its
+// machine is silent. That output holds two kinds of memory, each with its own limit:
 //
 //	busySocket.bytes    in the kernel's socket buffer   socketBudget.Limit
 //	busySocket.queued   in the connection's queue       max_memory_bytes

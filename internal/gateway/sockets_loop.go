@@ -63,8 +63,8 @@ func (sm *socketMeter) Wait(c *conn) {
 // continueWaiting tells the engine to write those waiting queues that the budget now allows, and
 // then signals done. The other queues keep their places.
 func (sm *socketMeter) continueWaiting(l *loop, done chan<- struct{}) {
-	// This task can take several turns. It filters the list in place, while a new sm.waiting collects the
-	// queues that begin to wait meanwhile. At the end, these go behind the kept ones:
+	// This task can take several turns. It filters the list in place, while a new sm.waiting
+	// collects the queues that begin to wait meanwhile. At the end, these go behind the kept ones:
 	//
 	//	[ kept | free | unvisited ]   [ sm.waiting ]
 	unvisited := sm.waiting

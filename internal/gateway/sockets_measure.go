@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Each write raises the socketBudget's estimate of the kernel's memory, but the node is not told when
-// a client receives the bytes. So one goroutine asks the kernel how much the sockets really hold,
-// corrects the estimate, and lets waiting output continue:
+// Each write raises the socketBudget's estimate of the kernel's memory, but the node is not told
+// when a client receives the bytes. So one goroutine asks the kernel how much the sockets really
+// hold, corrects the estimate, and lets waiting output continue:
 //
 //	Run ─> check ─> socketBudget.measure ─┬─> socketMeter.measure, on each loop
 //	                                      └─> the sockets of net/http
@@ -60,8 +60,8 @@ func (sb *socketBudget) check(ctx context.Context) int64 {
 	return sockets
 }
 
-// endShortage ends the shortage, if there is one, once no output has had to wait for shortagePeriod.
-// The argument is the value that sb.shortAt had before the check.
+// endShortage ends the shortage, if there is one, once no output has had to wait for
+// shortagePeriod. The argument is the value that sb.shortAt had before the check.
 func (sb *socketBudget) endShortage(shortAt int64) {
 	age := time.Since(time.Unix(0, shortAt)).Abs() // The clock may have been set back.
 	if age > shortagePeriod {
@@ -116,8 +116,8 @@ func (sb *socketBudget) measure(ctx context.Context, visit func(s busySocket, fd
 // then signals done. It also tracks the lag of each connection that has a queue: the time for
 // which the node has waited for the client, less the time for which the client has waited.
 func (sm *socketMeter) measure(l *loop, visit func(busySocket, int32), done chan<- struct{}) {
-	// Measurements are regular only during a shortage. Nothing is known about what a client did in a
-	// longer pause, so the rest of it does not count towards the lag.
+	// Measurements are regular only during a shortage. Nothing is known about what a client did in
+	// a longer pause, so the rest of it does not count towards the lag.
 	elapsed := min(time.Since(sm.measuredAt), maxSocketPause)
 	sm.measuredAt = time.Now()
 
@@ -140,8 +140,8 @@ func (sm *socketMeter) measureConn(l *loop, c *conn, visit func(busySocket, int3
 		return
 	}
 
-	// An HTTP/2 stream has no socket to measure. It waits for its client, unless the node holds back
-	// the whole connection.
+	// An HTTP/2 stream has no socket to measure. It waits for its client, unless the node holds
+	// back the whole connection.
 	isStreamBusy := c.stream() != nil && !l.g.sockets.holdsBack(c.stream().httpConn)
 	l.sender.TrackLag(l, c, bytes > 0 || isStreamBusy, elapsed)
 }
@@ -155,7 +155,8 @@ func (sm *socketMeter) measureSocket(l *loop, c *conn, visit func(busySocket, in
 	c.withDescriptor(func(fd int32) {
 		bytes = l.g.sockets.memoryOf(fd)
 		if c.out != nil {
-			// The budget has already allowed this part of the queue, so it can reach the kernel at any time.
+			// The budget has already allowed this part of the queue, so it can reach the kernel at
+			// any time.
 			bytes = max(bytes, int64(c.out.ready))
 		}
 

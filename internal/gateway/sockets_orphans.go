@@ -7,9 +7,9 @@ import (
 	"gopush/internal/gateway/poll"
 )
 
-// After a socket is closed, the kernel keeps trying to deliver its output. Such a socket is called an
-// orphan. The node can neither measure nor free its memory, so it leaves only a limited amount of
-// output to orphans, and resets the other slow connections.
+// After a socket is closed, the kernel keeps trying to deliver its output. Such a socket is called
+// an orphan. The node can neither measure nor free its memory, so it leaves only a limited amount
+// of output to orphans, and resets the other slow connections.
 
 // orphanLifetime is about how long Linux keeps an orphan whose client does not read.
 const orphanLifetime = 5 * time.Minute

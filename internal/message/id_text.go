@@ -87,8 +87,8 @@ func parseParts(msText, seqText, input string) (int64, error) {
 // pads with a zero: 18014398509481992 becomes 18014398509481990. A client that resumed from that
 // number would get its last message again.
 func nearestDouble(n int64) int64 {
-	// A number with another last digit was not padded. It must stay exact, because a client may ask for
-	// the messages after x-1 in order to get x.
+	// A number with another last digit was not padded. It must stay exact, because a client may ask
+	// for the messages after x-1 in order to get x.
 	mayBePadded := n%10 == 0
 	// From 2^55 on, which is the year 2084, not every ID is a double, so rounding could change one.
 	isSafeToRound := n < 1<<55

@@ -53,7 +53,8 @@ func scanString(text []byte, at int) int {
 	}
 }
 
-// scanEscapes scans one or more escape sequences. Python and PHP write Chinese text as nothing else.
+// scanEscapes scans one or more escape sequences. Python and PHP write Chinese text as nothing
+// else.
 func scanEscapes(text []byte, start int) (end int) {
 	for end = start; byteAt(text, end) == '\\'; {
 		switch byteAt(text, end+1) {

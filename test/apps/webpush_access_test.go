@@ -166,7 +166,7 @@ func TestWebPushRegistrationDoesNotOutliveAConcurrentBan(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	// The ban makes the hook's answer invalid, so the client is told to try again.
+	// The ban makes the hook's answer invalid, so the node asks the client to retry.
 	sendWebPushRequest(n, "POST", "k", signUserJWT(t, "bob"), s.NewBrowser().JSON(), 503, "")
 	if got := listWebPush(n, "k", "").Subscriptions; len(got) > 0 {
 		t.Errorf("the banned user has the subscriptions %v", got)

@@ -127,7 +127,8 @@ func TestConsoleWithMissingNode(t *testing.T) {
 		second.Kill()
 		p.awaitText(".title", "Not known")
 		p.awaitText("main", "No open connections on the other nodes")
-		// The first list must be empty, so its filter excludes stray connections to the surviving node.
+		// The first list must be empty, so its filter excludes stray connections to the surviving
+		// node.
 		for screen, part := range map[string]string{"connections?key=room": "tbody", "keys": ".pager", "audit": ".pager", "key/room": ".title"} {
 			p.openConsole(first.AdminURL("/#/" + screen))
 			p.await(`/n2(, which)? did not respond/.test(document.querySelector(` + quoteJS(part) + `).innerText)`)

@@ -144,8 +144,8 @@ func TestOpenNodeReservesKeysOnlyAgainstClientsOfAnUnexpectedProxy(t *testing.T)
 	}
 }
 
-// With auth = token, a subscriber that the hook has admitted reads the history as if it had a token.
-// The marker "#" does not restrict that default.
+// With auth = token, a subscriber that the hook has admitted reads the history as if it had a
+// token. The marker "#" does not restrict that default.
 func TestMarkersDoNotRestrictTheDefaultClassToken(t *testing.T) {
 	t.Parallel()
 	q := auth.Query{Action: auth.History, Key: "room#bob", User: "ann", Proof: message.BackendProof, WithRules: true, IsSubscribed: true}

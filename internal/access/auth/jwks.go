@@ -31,7 +31,7 @@ type jwks struct {
 	mu        sync.Mutex // guards all following fields
 	set       jwtkey.Set
 	fetchedAt time.Time // when the key set was last fetched successfully
-	triedAt   time.Time // when the last fetch began; zero if the next one is due at once
+	triedAt   time.Time // when the last fetch began; zero if the next one is due now
 	lastErr   error     // error of the last fetch
 
 	// Fetches never overlap, so fetchesStarted exceeds fetchesEnded by at most 1.

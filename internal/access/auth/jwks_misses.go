@@ -15,7 +15,8 @@ import (
 //
 // A miss is refused for good only if a fetch that began after the token was first seen has not
 // brought its key. As long as the limit allows it, even a repeated miss causes a fetch. While the
-// limit forbids that, the client of a miss without such a fetch is told to try again.
+// limit forbids that, a miss without such a fetch fails with an error that asks the client to
+// retry.
 
 var errRateLimited = errors.New("no known key has signed the token, and the keys were fetched just now: try again in some seconds")
 

@@ -37,7 +37,8 @@ func (j *JWT) HasSigningKey(id SigningKeyID) bool {
 	return j.main.signers.accepts(id) || j.separate.signers.accepts(id)
 }
 
-// The two verifiers must not assign the same Signer, so each assigns the numbers above its own base.
+// The two verifiers must not assign the same Signer, so each assigns the numbers above its own
+// base.
 const (
 	mainSignerBase     message.Signer = 0
 	separateSignerBase message.Signer = 1 << 31

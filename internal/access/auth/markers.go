@@ -86,21 +86,22 @@ func (a *Access) markersApply(q Query, policy *namespace.Policy, class namespace
 		return false
 	}
 
-	// The node has auth = none. "room#17" stays open to a client that is not expected to have a user,
-	// because even the user 17 could otherwise not read it.
+	// The node has auth = none. "room#17" stays open to a client that is not expected to have a
+	// user, because even the user 17 could otherwise not read it.
 	return a.HasUsers && a.expectsIdentity(q)
 }
 
 // expectsIdentity reports whether the client of q is expected to identify itself, even for a key
 // that everybody may read.
 func (a *Access) expectsIdentity(q Query) bool {
-	// WithRules is set for clients that identify themselves when they connect, such as Centrifuge's.
+	// WithRules is set for clients that identify themselves when they connect, such as
+	// Centrifuge's.
 	if q.WithRules {
 		return true
 	}
 
-	// With IsLocalOnly, a client behind a proxy is refused unless it has a token. The node thus seems
-	// protected, so one user's token must not give access to the keys of other users.
+	// With IsLocalOnly, a client behind a proxy is refused unless it has a token. The node thus
+	// seems protected, so one user's token must not give access to the keys of other users.
 	return q.IsForwarded && a.IsLocalOnly
 }
 

@@ -2,9 +2,9 @@ package auth
 
 import "gopush/internal/message"
 
-// Access.Openings finds out whether a change of settings lets more clients read the keys of a prefix.
-// It does not compare the settings themselves. It lets a few made-up clients ask for made-up keys,
-// under the old and under the new settings, and compares the answers.
+// Access.Openings finds out whether a change of settings lets more clients read the keys of a
+// prefix. It does not compare the settings themselves. It lets a few made-up clients ask for
+// made-up keys, under the old and under the new settings, and compares the answers.
 
 // sampleName serves as a made-up user ID, and as the end of a made-up key. No configured prefix
 // contains a zero byte, so a prefix followed by sampleName never matches a longer prefix.
@@ -60,8 +60,8 @@ func (k sampleKey) build(prefix, separator string) string {
 func (s sampleReader) gain(prefix string, before, after *Access) readability {
 	key := s.key.build(prefix, before.Namespaces.Separator())
 
-	// The key "$chatN" has the policy of "chat" only if namespaces have a separator. If it has another
-	// policy, it says nothing about "chat". The empty prefix, however, covers every key.
+	// The key "$chatN" has the policy of "chat" only if namespaces have a separator. If it has
+	// another policy, it says nothing about "chat". The empty prefix, however, covers every key.
 	if s.key == privateKey && prefix != "" {
 		if after.Namespaces.For(key) != after.Namespaces.For(prefix) {
 			return unreadable

@@ -52,9 +52,9 @@ func (a *Access) OwnerOf(key string) (user string, isPersonal bool) {
 	return "", false
 }
 
-// IsUndeclaredCategory reports whether key is an inbox that looks personal, but is not. For example,
-// "inbox:orders#ada" names one user, but is personal only with the setting personal or with a
-// namespace "inbox:orders#". It is false if a is nil, and does not allocate.
+// IsUndeclaredCategory reports whether key is an inbox that looks personal, but is not. For
+// example, "inbox:orders#ada" names one user, but is personal only with the setting personal or
+// with a namespace "inbox:orders#". It is false if a is nil, and does not allocate.
 func (a *Access) IsUndeclaredCategory(key string) bool {
 	if a == nil {
 		return false

@@ -26,8 +26,8 @@ func (a *Access) LacksOwner(key string) bool {
 		return owner == ""
 	}
 
-	// Any other key must list at least one user after its last "#". That counts only if the settings
-	// make "#" a marker in this key, and not an ordinary character.
+	// Any other key must list at least one user after its last "#". That counts only if the
+	// settings make "#" a marker in this key, and not an ordinary character.
 	at := strings.LastIndexByte(key, usersMarker)
 	listsUser := at >= 0 && strings.Trim(key[at+1:], ",") != ""
 	return !listsUser || !a.hasUsersMarker(key)
@@ -58,7 +58,8 @@ func (a *Access) IsCutOff(key string) bool {
 	if a == nil {
 		return false
 	}
-	// A personal prefix ends in "#". So it equals key+"#" if it begins with key and is one byte longer.
+	// A personal prefix ends in "#". So it equals key+"#" if it begins with key and is one byte
+	// longer.
 	isKeyAndMarker := func(prefix string) bool { return len(prefix) == len(key)+1 && strings.HasPrefix(prefix, key) }
 	return isKeyAndMarker(a.PersonalPrefix) || slices.ContainsFunc(a.Namespaces.PersonalPrefixes(), isKeyAndMarker)
 }

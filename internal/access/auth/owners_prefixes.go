@@ -7,8 +7,9 @@ import (
 	"strings"
 )
 
-// The owner of a key is the one user to whom it belongs. The methods in this file tell whether the
-// keys of each configured prefix have owners, by passing a made-up key with the prefix to OwnerOf.
+// The owner of a key is the one user to whom it belongs. The methods in this file report whether
+// the keys of each configured prefix have owners, by passing a made-up key with the prefix to
+// OwnerOf.
 
 // sampleSuffix turns a prefix into a key that has the policy of this prefix, and names one user.
 // sampleName is a zero byte, which keeps the key from matching a longer prefix.
@@ -17,8 +18,8 @@ const sampleSuffix = sampleName + "#user"
 // OwnershipRules returns a text that changes whenever a change of settings may change the results
 // of OwnerOf. It ignores the keys of apps, and is empty if no other key can have an owner.
 //
-// Nobody parses the text. The index of each user's keys compares its hash, and scans the store again
-// if that has changed.
+// Nobody parses the text. The index of each user's keys compares its hash, and scans the store
+// again if that has changed.
 func (a *Access) OwnershipRules() string {
 	var rules strings.Builder
 	if a.PersonalPrefix != "" {
@@ -30,8 +31,8 @@ func (a *Access) OwnershipRules() string {
 		if owner != "" {
 			owned = append(owned, prefix)
 		}
-		// If the keys of "orders:" have owners, "orders:all:" gets a line too, because its keys may be
-		// shared. The prefixes come in byte order, so "orders:" is already in owned.
+		// If the keys of "orders:" have owners, "orders:all:" gets a line too, because its keys may
+		// be shared. The prefixes come in byte order, so "orders:" is already in owned.
 		if hasAnyPrefix(prefix, owned) {
 			fmt.Fprintf(&rules, "%q: %q %t %t %q\n", prefix, owner, isPersonal, policy.IsInbox, a.Namespaces.Separator())
 		}

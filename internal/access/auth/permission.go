@@ -31,8 +31,8 @@ func (a *Access) permissionFor(q Query) namespace.Permission {
 // configuredPermission returns what the settings say about an action, which must not be Count. The
 // class is namespace.Unset if they say nothing.
 //
-// A policy has a second set of permissions that includes the setting "rules". That set is for clients
-// that identify themselves once per connection, as Centrifuge clients do (Query.WithRules).
+// A policy has a second set of permissions that includes the setting "rules". That set is for
+// clients that identify themselves once per connection, as Centrifuge clients do (Query.WithRules).
 func configuredPermission(policy *namespace.Policy, action Action, withRules bool) *namespace.Permission {
 	all := &policy.Access
 	if withRules {

@@ -68,8 +68,8 @@ func (a *Access) decideWithOrWithoutRules(q Query) Verdict {
 	return max(a.Decide(q), a.Decide(withRules)) // A higher Verdict allows more.
 }
 
-// isForOwnPersonalKey reports whether the client of q has proved that it is the user whom the node
-// itself subscribes to q.Key.
+// isForOwnPersonalKey reports whether q.Key is the personal key to which the node itself subscribes
+// q.User, and the client has proved that it is that user.
 func (a *Access) isForOwnPersonalKey(q Query) bool {
 	return a.isSubscribedByServer(q) && q.Proof == message.IdentityProof
 }

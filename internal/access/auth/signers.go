@@ -26,7 +26,7 @@ func (o *origin) id() string {
 
 // signers assigns a number, the Signer, to each origin of verified tokens. A connection keeps only
 // that number. When the settings no longer accept an origin, its number leaves the table, and is
-// never used again. So one lookup tells whether the token of a connection is still acceptable.
+// never used again. So one lookup determines whether the token of a connection is still acceptable.
 type signers struct {
 	mu sync.RWMutex
 
@@ -64,9 +64,9 @@ func (s *signers) signerFor(o *origin) (message.Signer, error) {
 		return s.add(o), nil
 	}
 
-	// The table is full, so the token shares the signer of the configured issuer and audience. There
-	// is only one such signer for each key and algorithm, so it may exceed the limit. The token's
-	// client must then reconnect when those settings change, even if the token stays valid.
+	// The table is full, so the token shares the signer of the configured issuer and audience.
+	// There is only one such signer for each key and algorithm, so it may exceed the limit. The
+	// token's client must then reconnect when those settings change, even if the token stays valid.
 	shared := &origin{key: o.key, algorithm: o.algorithm, issuer: s.issuer, audience: []string{s.audience}}
 	return s.add(shared), nil
 }

@@ -10,7 +10,8 @@ import (
 
 // A token is either a JWT, which its signature proves, or a registered token, whose hash the store
 // keeps for one key. The text of a registered token may name a user, its bearer (usertoken.go). The
-// rules for users, such as their revocation, then apply to it. t.jwt has those rules for both kinds.
+// rules for users, such as their revocation, then apply to it. t.jwt has those rules for both
+// kinds.
 
 // Check is like Admit, but for a single request. It returns the token's tag, a short identifier
 // that is taken from the token's hash.

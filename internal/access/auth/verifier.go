@@ -18,10 +18,10 @@ import (
 // A verifier checks tokens with one group of settings, such as jwt or subscription_jwt: their
 // signing keys, issuer and audience. It is safe for concurrent use.
 //
-// A connection outlives the check of its token, and the settings may change meanwhile. So the verifier
-// gives each origin of tokens (a signing key, algorithm, issuer and audience) a number, the Signer,
-// which the connection keeps. When the settings no longer accept an origin, its Signer is withdrawn,
-// and with it all its tokens.
+// A connection outlives the check of its token, and the settings may change meanwhile. So the
+// verifier gives each origin of tokens (a signing key, algorithm, issuer and audience) a number,
+// the Signer, which the connection keeps. When the settings no longer accept an origin, its Signer
+// is withdrawn, and with it all its tokens.
 type verifier struct {
 	// newVerifier sets these fields, and they never change.
 	now        func() time.Time

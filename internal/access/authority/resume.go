@@ -6,9 +6,9 @@ import (
 	"gopush/internal/namespace"
 )
 
-// To resume is to begin a subscription with stored messages. Access.MayResume applies the namespace's
-// setting resume, and this file works out its two inputs: whether the client asks to resume, and
-// whether a backend overrides the setting. Both depend on the kind of client:
+// To resume is to begin a subscription with stored messages. Access.MayResume applies the
+// namespace's setting resume, and this file works out its two inputs: whether the client asks to
+// resume, and whether a backend overrides the setting. Both depend on the kind of client:
 //
 //   - A Signed client belongs to a Pusher app, whose protocol has verified its signature.
 //   - A Connected client identifies itself once per connection, as in Centrifuge's protocol.
@@ -29,8 +29,8 @@ func (a *Authority) MayResume(r grant.Request) bool {
 		return true
 	}
 
-	// Without the setting resume, the right to the history is enough. Access.MayResume knows only the
-	// namespace, but decide can also give that right, for example to a listed client.
+	// Without the setting resume, the right to the history is enough. Access.MayResume knows only
+	// the namespace, but decide can also give that right, for example to a listed client.
 	if access.Namespaces.For(r.Key).Resume != namespace.ResumeDefault {
 		return false
 	}
@@ -42,8 +42,8 @@ func (a *Authority) MayResume(r grant.Request) bool {
 // asksToResume reports whether the client of r counts as having made the subscription itself, with
 // the request to resume.
 func asksToResume(access *auth.Access, r *grant.Request) bool {
-	// A Connected client, such as a Centrifuge SDK, says whether it wants to resume. If it is listed,
-	// the node has subscribed it, so it has requested nothing.
+	// A Connected client, such as a Centrifuge SDK, says whether it wants to resume. If it is
+	// listed, the node has subscribed it, so it has requested nothing.
 	if r.Rules == grant.Connected {
 		return r.AsksToResume && !r.IsListed()
 	}

@@ -37,7 +37,8 @@ func (a *Authority) Verdict(r grant.Request) auth.Verdict {
 }
 
 // UsesToken reports whether a token for the key would change any verdict for the client of r. That
-// includes a stranger: a client without a credential that reaches a local-only node through a proxy.
+// includes an untrusted client: one without a credential that reaches a local-only node through a
+// proxy.
 func (a *Authority) UsesToken(r grant.Request) bool {
 	return a.isStranger(&r) || a.Access().UsesToken(queryOf(&r, auth.Subscribe))
 }

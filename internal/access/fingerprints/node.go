@@ -11,19 +11,19 @@ import (
 )
 
 // A node may use a store that knows one of its secrets. Any other node is refused, with an error
-// that names an ID. If the operator puts that ID into the setting adopt_store, the node "adopts" the
-// store, and may use it after all.
+// that names an ID. If the operator puts that ID into the setting adopt_store, the node "adopts"
+// the store, and may use it after all.
 //
-// An identity is the store's own ID (Store.Identity). Outboxes are checked by the same code, and all
-// have the identity Outbox.
+// An identity is the store's own ID (Store.Identity). Outboxes are checked by the same code, and
+// all have the identity Outbox.
 
 // A Node describes a node that wants to use a store or an outbox.
 type Node struct {
 	Secrets []string
 	Adopts  string // the setting adopt_store: IDs, separated by commas; see Check
-	// Place says where the node expects the data, such as the address of Redis. It is a part of the ID
-	// that adopts a store. The identity would not be enough, because a restored dump has the identity
-	// of its source, and adopting the dump must not admit the node to the source.
+	// Place says where the node expects the data, such as the address of Redis. It is a part of the
+	// ID that adopts a store. The identity would not be enough, because a restored dump has the
+	// identity of its source, and adopting the dump must not admit the node to the source.
 	Place string
 	// IsTemporary keeps Admit from saving the fingerprints, which would lock out all later nodes.
 	IsTemporary bool

@@ -63,7 +63,8 @@ func (c *Client) exchange(ctx context.Context, kind Kind, from *Caller, r *reque
 }
 
 // post sends r, and returns the body of the answer. Its error is a *failure if the backend has
-// responded with a wrong status or too many bytes. Other errors are left for the caller to classify.
+// responded with a wrong status or too many bytes. Other errors are left for the caller to
+// classify.
 func (c *Client) post(ctx context.Context, kind Kind, s *Settings, forwarded Headers, r *request) ([]byte, error) {
 	line, err := message.AppendEncoded(nil, r)
 	if err != nil {

@@ -78,8 +78,8 @@ func (s *Settings) urlFor(kind Kind, r *request) (url string) {
 func (s *Settings) rpcURL(method string) (string, error) {
 	url, hasPrefix := s.urlOfLongestPrefix(method)
 	if !hasPrefix {
-		// If namespaces have the separator ":", the common hook gets "buy", but not "shop:buy". Without
-		// an entry for "shop:", that namespace counts as unknown.
+		// If namespaces have the separator ":", the common hook gets "buy", but not "shop:buy".
+		// Without an entry for "shop:", that namespace counts as unknown.
 		hasAnyHook := s.URLs[RPC] != "" || len(s.RPCURLs) > 0
 		if hasAnyHook && s.Namespaces.NamesNamespace(method) {
 			return "", ErrMethod

@@ -9,8 +9,8 @@ import (
 
 // A sample is one stored object, such as a message, that stands for many similar ones in the bytes
 // that their owner is charged. To learn when those bytes are free again, the keeper looks the
-// samples' objects up in the store, a limited number in each round, and removes the samples of those
-// that have gone.
+// samples' objects up in the store, a limited number in each round, and removes the samples of
+// those that have gone.
 
 const (
 	// writeDelay is how long an object may take to appear in the store after it was charged.

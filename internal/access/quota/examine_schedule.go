@@ -29,8 +29,8 @@ const (
 	maxListedGroups = 4
 )
 
-// selectDue returns the samples that have expired, and those that are due to be examined. Those that
-// have waited longest come first.
+// selectDue returns the samples that have expired, and those that are due to be examined. Those
+// that have waited longest come first.
 func (k *keeper) selectDue(now time.Time) (expired, due []*sample) {
 	for _, s := range k.ledger.list() {
 		hasExpired := !s.Place.Expires.IsZero() && !now.Before(s.Place.Expires)
@@ -58,9 +58,9 @@ func (k *keeper) isDue(s *sample, now time.Time) bool {
 	}
 
 	if s.examined.IsZero() {
-		// The first look takes the key's last ID for that of the message (see place.lookUpMessage), so
-		// the message needs time to be stored. The age is negative if the sample comes from a node
-		// whose clock is ahead.
+		// The first look takes the key's last ID for that of the message (see place.lookUpMessage),
+		// so the message needs time to be stored. The age is negative if the sample comes from a
+		// node whose clock is ahead.
 		isNewMessage := s.Place.Form == formMessage && now.Sub(s.created).Abs() < syncInterval
 		return !isNewMessage
 	}

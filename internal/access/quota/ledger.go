@@ -214,8 +214,8 @@ func (l *ledger) list() []*sample {
 // setCapacity chooses the quantum for a store of the given size.
 func (l *ledger) setCapacity(capacity int64) {
 	byCapacity := capacity / samplesPerStore
-	// The ledger may count more bytes than the store can hold. Even then, it must not have more than
-	// about twice samplesPerStore samples.
+	// The ledger may count more bytes than the store can hold. Even then, it must not have more
+	// than about twice samplesPerStore samples.
 	byTotal := l.totalBytes() / (2 * samplesPerStore)
 	l.quantum.Store(max(byCapacity, byTotal, minQuantum))
 }

@@ -56,8 +56,8 @@ func (p *place) isNamed() bool {
 	case formMessage:
 		return false // A message has no ID yet when it is charged.
 	case formTimed:
-		// With a key, it is something that the key gets once per period (periodicPlace). From is then
-		// the number of that period.
+		// With a key, it is something that the key gets once per period (periodicPlace). From is
+		// then the number of that period.
 		return p.Key != ""
 	}
 	return true

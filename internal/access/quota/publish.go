@@ -137,8 +137,8 @@ func (l *Limiter) chargePublish(p *Publish, wakeAfter time.Duration) {
 	}
 }
 
-// ChargeAdditions charges an owner for what was added to a stored message after Admit: n more bytes,
-// and its idempotency key if it has one.
+// ChargeAdditions charges an owner for what was added to a stored message after Admit: n more
+// bytes, and its idempotency key if it has one.
 func (l *Limiter) ChargeAdditions(owner Owner, push *message.Push, n int) {
 	if n > 0 {
 		l.Charge(owner, messageObject(push.Key, n, push.Expire))

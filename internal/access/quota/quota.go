@@ -170,9 +170,9 @@ func (l *Limiter) Check(owner Owner, kind Kind) error {
 }
 
 // Charge records that the objects are about to be stored for the owner, or have just been stored.
-// Charging an item, a group, a consumer or a key again changes nothing, on any node. The charge ends
-// by itself when the object leaves the store, or if it never arrives there. Charge does not block.
-// On a nil Limiter it does nothing.
+// Charging an item, a group, a consumer or a key again changes nothing, on any node. The charge
+// ends by itself when the object leaves the store, or if it never arrives there. Charge does not
+// block. On a nil Limiter it does nothing.
 func (l *Limiter) Charge(owner Owner, objects ...Object) {
 	if l == nil {
 		return

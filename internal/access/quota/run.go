@@ -71,7 +71,8 @@ func (l *Limiter) logChanges(before, now *Report) {
 	}
 }
 
-// logSync logs a failure to maintain the ledger. The store reports its own outages at a higher level.
+// logSync logs a failure to maintain the ledger. The store reports its own outages at a higher
+// level.
 func (l *Limiter) logSync(err error) {
 	if err != nil {
 		l.cfg.Log.Debug("the space that clients use cannot be updated", "err", err)

@@ -13,15 +13,15 @@ import (
 	"gopush/internal/store/itemlog"
 )
 
-// The ledger estimates each owner's bytes from a random sample of the stored objects (ledger.go). The
-// nodes share it through these sets of items:
+// The ledger estimates each owner's bytes from a random sample of the stored objects (ledger.go).
+// The nodes share it through these sets of items:
 //
 //	set            name                                         value
 //	quota:samples  time of the sample in Unix milliseconds, ID  the sample as JSON
 //	quota:salt     none                                         ledger.salt
 //
-// Names begin with the time, so that a node can read only the recent samples. The salt makes all nodes
-// sample the same objects.
+// Names begin with the time, so that a node can read only the recent samples. The salt makes all
+// nodes sample the same objects.
 const (
 	sampleSet = "quota:samples"
 	saltSet   = "quota:salt"

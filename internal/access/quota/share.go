@@ -23,10 +23,11 @@ const (
 
 // shareLocked returns how many bytes one owner may have: half of what clients can still store. The
 // share thus shrinks as the owner stores more. Of 90 MB, the first owner gets 30, which is half of
-// the remaining 60. A second owner gets 20 of those, and so on. Space remains for others even if the
-// ledger underestimates an owner several times over.
+// the remaining 60. A second owner gets 20 of those, and so on. Space remains for others even if
+// the ledger underestimates an owner several times over.
 func (l *Limiter) shareLocked(limits Limits) int64 {
-	// Without a known capacity, the share is a quarter of a store that is assumed to be large enough.
+	// Without a known capacity, the share is a quarter of a store that is assumed to be large
+	// enough.
 	if l.space.measured.capacity == 0 {
 		return max(assumedCapacity, l.ledger.totalBytes()) / 4
 	}
@@ -70,7 +71,8 @@ func (l *Limiter) fitsShareLocked(owner Owner, kind Kind, n int64, limits Limits
 // guessUnreported returns the bytes that an owner may just have stored through other nodes, whose
 // samples have not arrived yet. It assumes that each of them has taken as much as this node.
 func (l *Limiter) guessUnreported(held holdings) int64 {
-	// A few recent samples may have been taken by chance, so they do not count.
+	// Sampling is random, so even an owner who stores little may have a few recent samples. Ignore
+	// that many.
 	byChance := l.minShare() / 2
 	recentHere := max(held.recent-byChance, 0)
 	otherNodes := l.others.Load()

@@ -36,7 +36,7 @@ func (s space) check(reserve int, n int64) error {
 }
 
 // spaceEstimate estimates the space between two measurements. Many clients together can publish
-// more than the reserve in that time, so everything that is admitted is subtracted at once. It
+// more than the reserve in that time, so everything that is admitted is subtracted immediately. It
 // stays subtracted for one more interval, because a measurement may be slightly out of date and
 // does not include writes in progress.
 type spaceEstimate struct {

@@ -53,7 +53,8 @@ func (s *session) detectLoss(list store.LeaseList) {
 	s.forgetLease()
 	s.reporter.MarkDataLost(now)
 	if s.isStandby {
-		// The wait is shorter than the session timeout for which the known nodes are still reported.
+		// The wait is shorter than the session timeout for which the known nodes are still
+		// reported.
 		s.yieldUntil = now.Add(s.r.cfg.Timeout * 2 / 3) // see mustYield
 	}
 }
@@ -84,7 +85,8 @@ func (s *session) correctLease(ctx context.Context, list store.LeaseList, reques
 	}
 
 	cfg, now := &s.r.cfg, time.Now()
-	// Rounds that callers have woken may follow each other closely, and need not all renew the lease.
+	// Rounds that callers have woken may follow each other closely, and need not all renew the
+	// lease.
 	if isFresh := now.Sub(s.renewed) < cfg.Timeout/8; isFresh {
 		return nil
 	}

@@ -17,8 +17,8 @@ const minSecret = 16
 
 var errShortSecret = errors.New("the cluster's secret in the store is too short: delete it, or set cluster.secret")
 
-// secrets decides which secrets this node accepts on its links to other nodes. It accepts up to two,
-// so that links stay up while the nodes change their secret one after the other. For example:
+// secrets decides which secrets this node accepts on its links to other nodes. It accepts up to
+// two, so that links stay up while the nodes change their secret one after the other. For example:
 //
 //	Event                         | configured | adopted | current | previous
 //	the node finds A in the store | -          | A       | A       | -

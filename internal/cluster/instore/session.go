@@ -96,8 +96,8 @@ func (s *session) synchronize(ctx context.Context) (store.LeaseList, registry.Re
 	return after, request, s.r.secrets.adopt(after.Secret, s.r.cfg.Log)
 }
 
-// correct writes the secret and this process's lease if the given list shows that this is necessary.
-// It returns the resulting list.
+// correct writes the secret and this process's lease if the given list shows that this is
+// necessary. It returns the resulting list.
 func (s *session) correct(ctx context.Context, list store.LeaseList, request registry.Request) (store.LeaseList, error) {
 	if !s.hasEndedFormerLeases {
 		remaining, err := s.endFormerLeases(ctx, list.Leases)
@@ -126,8 +126,8 @@ func (s *session) correct(ctx context.Context, list store.LeaseList, request reg
 	return s.read(ctx)
 }
 
-// noteServing records what the serving processes mean for this one: whether it stands by, and whether
-// its addresses work.
+// noteServing records what the serving processes mean for this one: whether it stands by, and
+// whether its addresses work.
 func (s *session) noteServing(serving []process) {
 	i := indexOf(serving, s.r.cfg.Node.Name)
 	s.isStandby = i >= 0 && !serving[i].Self

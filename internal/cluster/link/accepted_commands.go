@@ -104,7 +104,8 @@ func (a *acceptedConn) handleNotification(name string, words []string) bool {
 	return true
 }
 
-// parseOp returns the operation for a command about a key or pattern, given the words after that name.
+// parseOp returns the operation for a command about a key or pattern, given the words after that
+// name.
 func (a *acceptedConn) parseOp(command string, words []string) (o op, ok bool) {
 	switch command {
 	case "FOLLOW":

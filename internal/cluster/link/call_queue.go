@@ -21,8 +21,8 @@ type call struct {
 func (c *call) hasEnded() bool { return c.done == nil }
 
 // callQueue holds the Publish calls that are queued or wait for results. A push does not carry the
-// number of its call: both ends derive that number by counting calls. Calls end in any order, so one that
-// has ended keeps its entry until all earlier ones have ended too:
+// number of its call: both ends derive that number by counting calls. Calls end in any order, so
+// one that has ended keeps its entry until all earlier ones have ended too:
 //
 //	list:    unused  unused  waiting  ended  waiting  queued
 //	                         ^ head
@@ -31,8 +31,8 @@ type callQueue struct {
 	list  []call
 	head  int    // index of the oldest call that has not ended
 	first uint64 // number of list[head]
-	// written is the number of the first call that the writing goroutine has not taken. Earlier calls
-	// may have reached the peer.
+	// written is the number of the first call that the writing goroutine has not taken. Earlier
+	// calls may have reached the peer.
 	written uint64
 	next    uint64 // number of the next call
 	bytes   int    // total size of the calls that have not ended, as pushBytes computes it
@@ -86,8 +86,9 @@ func (c *callQueue) takeStartedBy(t time.Time) (oldest call, found bool) {
 	return c.remove(&c.list[c.head]), true
 }
 
-// addResults records results of the call with the given number, beginning with the push at the index
-// "from". If that completes the call, addResults removes it, and returns its callback and results.
+// addResults records results of the call with the given number, beginning with the push at the
+// index "from". If that completes the call, addResults removes it, and returns its callback and
+// results.
 func (c *callQueue) addResults(number uint64, from int, words [][]byte) (done func([]message.Result), results []message.Result, err error) {
 	if number >= c.next {
 		return nil, nil, malformedError("results of no call")

@@ -2,8 +2,8 @@ package link
 
 import "fmt"
 
-// The number of a key's subscribers can change very often, and only the latest number matters. So while
-// a COUNT or PCOUNT command is still queued, a new number overwrites its digits:
+// The number of a key's subscribers can change very often, and only the latest number matters. So
+// while a COUNT or PCOUNT command is still queued, a new number overwrites its digits:
 //
 //	queue:  … COUNT news 0000000041 …
 //	                     └────────┘ dialledConn.counts has this slice of the queue's memory
@@ -41,7 +41,7 @@ func (d *dialledConn) sendCount(name, key string, n int) {
 	d.counts[target] = d.queue.tail.bytes[end-countDigits : end]
 }
 
-// sealCount keeps a queued count for target from being overwritten, because another command is about to
-// follow it. In the sequence COUNT 1, UNFOLLOW, FOLLOW, COUNT 2, the 2 must not overtake the FOLLOW. A
-// needless call only costs one more COUNT. The caller must hold queue.mu.
+// sealCount keeps a queued count for target from being overwritten, because another command is
+// about to follow it. In the sequence COUNT 1, UNFOLLOW, FOLLOW, COUNT 2, the 2 must not overtake
+// the FOLLOW. A needless call only costs one more COUNT. The caller must hold queue.mu.
 func (d *dialledConn) sealCount(target followTarget) { delete(d.counts, target) }

@@ -100,8 +100,8 @@ func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
 	return (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", addr)
 }
 
-// explainTLSError returns the error for a failed TLS handshake. It wraps errUntrusted if either end has
-// rejected the other's certificate.
+// explainTLSError returns the error for a failed TLS handshake. It wraps errUntrusted if either end
+// has rejected the other's certificate.
 func explainTLSError(err error) error {
 	if _, isUntrusted := errors.AsType[*tls.CertificateVerificationError](err); isUntrusted {
 		return fmt.Errorf("%w: %w", errUntrusted, err)

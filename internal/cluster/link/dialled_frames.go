@@ -29,8 +29,8 @@ func (d *dialledConn) readLoop() error {
 	}
 }
 
-// reportSilence publishes what the last read has shown about the peer's heartbeats. It returns how many
-// of them the peer has missed in a row.
+// reportSilence publishes what the last read has shown about the peer's heartbeats. It returns how
+// many of them the peer has missed in a row.
 func (d *dialledConn) reportSilence() (missed int) {
 	missed, hasIncreased := d.in.missedBeats()
 	d.isSilent.Store(missed > 0)
@@ -62,7 +62,8 @@ func (d *dialledConn) flush() {
 	}
 }
 
-// handleFrame handles one frame from the peer. The package comment lists the arguments of each kind.
+// handleFrame handles one frame from the peer. The package comment lists the arguments of each
+// kind.
 func (d *dialledConn) handleFrame(args [][]byte) error {
 	h, name := d.links.cfg.Handler, d.link.name
 	kind, args := args[0], args[1:]

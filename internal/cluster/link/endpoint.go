@@ -53,9 +53,9 @@ func (e *endpoint) run(ctx context.Context, read func() error) error {
 // exchangeFrames runs the writer of the queue and the given read function until one of them fails or
 // ctx ends. It returns the reason why the connection ended.
 //
-// Whatever comes first, the end takes the same course: the writer returns and closes the connection,
-// which makes "read" return too. To stop a writer that has not failed, the queue is closed. The writer
-// then has closeTimeout to write the remaining data.
+// Whatever comes first, the end takes the same course: the writer returns and closes the
+// connection, which makes "read" return too. To stop a writer that has not failed, the queue is
+// closed. The writer then has closeTimeout to write the remaining data.
 func (e *endpoint) exchangeFrames(ctx context.Context, read func() error) error {
 	var writer sync.WaitGroup
 	writer.Go(e.writeAndClose)

@@ -5,14 +5,14 @@ import "gopush/internal/message"
 // maxBuffered limits the number of messages in a followBuffer.
 const maxBuffered = 4096
 
-// A followBuffer keeps the messages that are emitted while a request to follow is in progress, so that
-// they can be sent after the confirmation. The zero value is closed. It is guarded by sink.mu.
+// A followBuffer keeps the messages that are emitted while a request to follow is in progress, so
+// that they can be sent after the confirmation. The zero value is closed. It is guarded by sink.mu.
 type followBuffer struct {
 	isOpen   bool
 	messages []*message.Message
 	bytes    int // their total size
-	// isLost means that the peer would miss messages, and must repeat its request. Either the buffer has
-	// overflowed, or sink.drop was called for the key.
+	// isLost means that the peer would miss messages, and must repeat its request. Either the
+	// buffer has overflowed, or sink.drop was called for the key.
 	isLost bool
 }
 

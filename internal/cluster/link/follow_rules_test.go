@@ -9,7 +9,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// A following is a sink with one link, which has no connection, and the follower set of the key "k".
+// A following is a sink with one link, which has no connection, and the follower set of the key
+// "k".
 type following struct {
 	*sink
 	link *acceptedConn
@@ -43,7 +44,8 @@ func (f following) sentFrames(t *testing.T) (names []string) {
 	return names
 }
 
-// While the sink subscribes, the messages 5 and 6 are buffered. The channel reports 5 as its last one.
+// While the sink subscribes, the messages 5 and 6 are buffered. The channel reports 5 as its last
+// one.
 func TestAnswerToFollowDependsOnWhatHappenedMeanwhile(t *testing.T) {
 	t.Parallel()
 	nothing := func(following) {}

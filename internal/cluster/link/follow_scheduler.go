@@ -9,11 +9,11 @@ import (
 )
 
 // A follower set holds the links that follow one key or pattern, and commands such as FOLLOW are
-// operations on it. A FOLLOW may wait for the store, so a worker performs it while the link's reader
-// goes on. Later operations on that set must not overtake it, but other sets need not wait.
+// operations on it. A FOLLOW may wait for the store, so a worker performs it while the link's
+// reader goes on. Later operations on that set must not overtake it, but other sets need not wait.
 //
-// So a set is either idle or busy. A busy set belongs to one goroutine, and further operations wait in
-// the queue of the set:
+// So a set is either idle or busy. A busy set belongs to one goroutine, and further operations wait
+// in the queue of the set:
 //
 //	a link's reader ─> dispatch ─> queue of the set ─> sink.jobs ─> a worker ─┬─> perform
 //	                      └─ the set is idle, and the operation is quick ─────┘
@@ -50,8 +50,8 @@ type setWork struct {
 
 var errEmptyKey = errors.New("there is no empty key")
 
-// dispatch performs or queues the operation o for the key or pattern f. The goroutine that reads o.link
-// calls it.
+// dispatch performs or queues the operation o for the key or pattern f. The goroutine that reads
+// o.link calls it.
 func (s *sink) dispatch(f followTarget, o op) {
 	if o.kind == opFollow && f.name == "" {
 		o.link.replyToFollow(f, 0, errEmptyKey)
@@ -168,8 +168,8 @@ func (s *sink) markIdle(set *followerSet) {
 	}
 }
 
-// perform executes the operation o on a busy follower set. Meanwhile, other goroutines can only post
-// messages to the set or remove links from it.
+// perform executes the operation o on a busy follower set. Meanwhile, other goroutines can only
+// post messages to the set or remove links from it.
 func (s *sink) perform(ctx context.Context, set *followerSet, o op) {
 	switch o.kind {
 	case opFollow:

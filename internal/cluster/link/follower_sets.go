@@ -18,8 +18,8 @@ func targetOf(command, name string) followTarget {
 	return followTarget{name, isPattern}
 }
 
-// followerSet is the set of links that follow one key or pattern. It is guarded by sink.mu, but its name,
-// ref and pattern do not change while it is in use.
+// followerSet is the set of links that follow one key or pattern. It is guarded by sink.mu, but its
+// name, ref and pattern do not change while it is in use.
 type followerSet struct {
 	name    string // the key or pattern; "" if the follower set is not in use
 	ref     uint32 // see followerSets
@@ -83,9 +83,9 @@ func (set *followerSet) totalSubscribers() (sum int) {
 // setsPerSlab is the number of follower sets in one allocation. The sets never move in memory.
 const setsPerSlab = 1024
 
-// followerSets holds all follower sets, and gives each a number, its ref. The channel passes the ref to
-// sink.Post with each message, so that Post finds the set without looking up the key. No set has the
-// ref 0.
+// followerSets holds all follower sets, and gives each a number, its ref. The channel passes the
+// ref to sink.Post with each message, so that Post finds the set without looking up the key. No set
+// has the ref 0.
 type followerSets struct {
 	byKey, byPattern map[string]uint32 // the refs of the sets in use
 

@@ -8,19 +8,20 @@ import (
 	"gopush/internal/message"
 )
 
-// A follower set lists the links whose peers follow one key or pattern. These links are its members.
-// All links share one sink, which subscribes to the set's channel exactly once for each member:
+// A follower set lists the links whose peers follow one key or pattern. These links are its
+// members. All links share one sink, which subscribes to the set's channel exactly once for each
+// member:
 //
 //	channel ─ Post, once per message ─> sink ─> follower set ─> the queue of each member
 //
 // This file has the operations that add, count and remove members. They take sink.mu only around
-// their changes, because the hub must not be called with that lock held. Only one of them runs for a
-// set at a time (see sink.perform). While the lock is free, other goroutines can thus only post
+// their changes, because the hub must not be called with that lock held. Only one of them runs for
+// a set at a time (see sink.perform). While the lock is free, other goroutines can thus only post
 // messages, or remove a link, for example because its queue is full.
 
 // follow handles a peer's request for the messages of a key or pattern. The peer must get the
-// confirmation before any message. But the channel posts messages as soon as the sink has subscribed,
-// even before that call returns, so they wait in a buffer:
+// confirmation before any message. But the channel posts messages as soon as the sink has
+// subscribed, even before that call returns, so they wait in a buffer:
 //
 //	beginFollow        subscribe                     completeFollow
 //	opens the buffer   returns lastEmitted = 7,      sends "followed 7", then 8 and 9,
@@ -46,8 +47,8 @@ func (s *sink) follow(ctx context.Context, set *followerSet, o op) {
 // followRequest is a request to follow that is in progress.
 type followRequest struct {
 	link *acceptedConn
-	// wasMember means that the peer repeats its request. A member gets the posted messages directly,
-	// and needs nothing from the buffer.
+	// wasMember means that the peer repeats its request. A member gets the posted messages
+	// directly, and needs nothing from the buffer.
 	wasMember bool
 }
 
@@ -73,8 +74,8 @@ func (s *sink) abortFollow(set *followerSet) {
 	set.work.buffer.close()
 }
 
-// completeFollow answers a request after the sink has subscribed, and reports whether it has added the
-// link to the set. The first row that fits applies:
+// completeFollow answers a request after the sink has subscribed, and reports whether it has added
+// the link to the set. The first row that fits applies:
 //
 //	Since beginFollow                 The peer gets
 //	the link has closed               nothing
@@ -140,8 +141,8 @@ func (s *sink) subscribe(ctx context.Context, set *followerSet, peerEmitted int6
 		return subscription{}, err
 	}
 
-	// A channel takes the offered ref unless it already has one for this sink. With another ref than
-	// that of the set, Post would not find the set.
+	// A channel takes the offered ref unless it already has one for this sink. With another ref
+	// than that of the set, Post would not find the set.
 	if postedRef != set.ref {
 		s.unsubscribe(sub.channel)
 		return subscription{}, fmt.Errorf("the channel of %q has the name %d, not %d", set.name, postedRef, set.ref)

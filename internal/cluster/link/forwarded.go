@@ -5,8 +5,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// handlePush handles a PUSH command, with which the peer forwards a push. The pushes of one Publish call
-// are started together, when the last of them has arrived.
+// handlePush handles a PUSH command, with which the peer forwards a push. The pushes of one Publish
+// call are started together, when the last of them has arrived.
 func (a *acceptedConn) handlePush(args [][]byte) error {
 	p, more, ok := parsePush(args)
 	if !ok {
@@ -56,7 +56,8 @@ type forwardedCall struct {
 	single [1]message.Push // avoids an allocation for the usual call with one push
 }
 
-// newCall returns the peer's next call, still without pushes. Both ends number the calls by counting.
+// newCall returns the peer's next call, still without pushes. Both ends number the calls by
+// counting.
 func (a *acceptedConn) newCall() *forwardedCall {
 	c := &forwardedCall{link: a, number: a.calls}
 	a.calls++

@@ -14,8 +14,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// During the handshake, a connection has no queue and no heartbeats yet. One goroutine writes and reads
-// a frame at a time, under a single deadline.
+// During the handshake, a connection has no queue and no heartbeats yet. One goroutine writes and
+// reads a frame at a time, under a single deadline.
 
 // setTimeout makes reads and writes fail after d or when ctx ends. The returned function removes
 // the limit.
@@ -71,8 +71,8 @@ func (in *input) readFrame() ([][]byte, error) {
 	}
 }
 
-// nextOrRefusal is like next, but also understands a refusal, which it returns as the error. It returns
-// nil, nil if more input is needed.
+// nextOrRefusal is like next, but also understands a refusal, which it returns as the error. It
+// returns nil, nil if more input is needed.
 func (in *input) nextOrRefusal() ([][]byte, error) {
 	unparsed := in.buf[in.start:in.end]
 	if bytes.HasPrefix(unparsed, []byte("-")) {

@@ -14,10 +14,10 @@ import (
 //
 //	accepting end: refusalError ─> "-CODE text SUFFIX" ─> dialling end: mismatchError
 //
-// The suffix has the standing of the refusing node. From that, the refused node can tell whether a
-// running cluster keeps it out, or only a node that is not in the cluster either.
+// The suffix gives the membership state of the refusing node. The refused node uses it to
+// distinguish a refusal by a running cluster from a refusal by a node that is not a member either.
 
-// standing says whether a node is a part of the running cluster.
+// A standing is a node's membership state: whether the node is part of the running cluster.
 type standing int
 
 const (
@@ -46,7 +46,7 @@ func (s standing) suffix() string {
 	return [...]string{ownsKeys: "", ownsNoKeys: noKeysSuffix, isExcluded: excludedSuffix}[s]
 }
 
-// parseStanding returns the standing that the text of a refusal ends with.
+// parseStanding returns the membership state given by the suffix of a refusal.
 func parseStanding(text string) standing {
 	switch {
 	case strings.HasSuffix(text, excludedSuffix):
@@ -72,7 +72,7 @@ func newRefusal(target error, code, format string, args ...any) *refusalError {
 	return &refusalError{wrapped: target, code: code, text: fmt.Sprintf(format, args...)}
 }
 
-// refusalWithStanding is like newRefusal, and adds the suffix for this node's standing.
+// refusalWithStanding is like newRefusal, and adds the suffix for this node's membership state.
 func (ls *Links) refusalWithStanding(target error, code, format string, args ...any) *refusalError {
 	r := newRefusal(target, code, format, args...)
 	r.text += standingOf(ls.cfg.Self()).suffix()

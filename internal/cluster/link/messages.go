@@ -53,8 +53,9 @@ func appendNumbers(b []byte, m *message.Message) []byte {
 	return appendBulkHeader(b, len(m.Payload))
 }
 
-// receiveMessage returns the message with the given words, from KEY to PAYLOAD, and with the Meta of the
-// preceding meta frame. It counts the message as received, so the caller must pass it to the Handler.
+// receiveMessage returns the message with the given words, from KEY to PAYLOAD, and with the Meta
+// of the preceding meta frame. It counts the message as received, so the caller must pass it to the
+// Handler.
 func (d *dialledConn) receiveMessage(args [][]byte) (*message.Message, error) {
 	var id, prev, gid, expires, form int64
 	if !parseNumbers(args[1:6], &id, &prev, &gid, &expires, &form) {

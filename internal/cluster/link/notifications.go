@@ -89,7 +89,8 @@ func (d *dialledConn) send(name string, words []string) {
 // link, and repeats its commands on the next connection.
 func (d *dialledConn) lockQueue() bool {
 	d.queue.mu.Lock()
-	// Pushes are refused above twice MaxQueueBytes (see checkCapacity), which leaves room for commands.
+	// Pushes are refused above twice MaxQueueBytes (see checkCapacity), which leaves room for
+	// commands.
 	if d.queue.size <= 3*d.links.cfg.MaxQueueBytes {
 		return true
 	}

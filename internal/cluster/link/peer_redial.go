@@ -15,8 +15,8 @@ const (
 	maxRedialDelay = time.Second
 )
 
-// run keeps the link up until ctx ends or the peer is removed. It repeats three steps: connect, serve the
-// connection until it breaks, and pause. The pause grows with each attempt that fails.
+// run keeps the link up until ctx ends or the peer is removed. It repeats three steps: connect,
+// serve the connection until it breaks, and pause. The pause grows with each attempt that fails.
 //
 // At any time, another goroutine may remove the peer or change its addresses. It then signals
 // l.changed, which interrupts connecting and pausing. takeAddrs consumes that signal, and returns
@@ -30,7 +30,8 @@ func (l *Link) run(ctx context.Context) {
 			if hasStopped := l.links.stopFormerPeer(l); hasStopped {
 				return
 			}
-			// The node has become a peer again since takeAddrs. If addrs is outdated, serve notices it.
+			// The node has become a peer again since takeAddrs. If addrs is outdated, serve notices
+			// it.
 		}
 
 		if r := l.connect(ctx, addrs, &counter); r.err != nil {

@@ -7,8 +7,8 @@ import (
 	"gopush/internal/message"
 )
 
-// Few pushes have a sender, tags, a wake_after or a priority. So these fields are sent in commands of
-// their own, the preamble, directly before the PUSH:
+// Few pushes have a sender, tags, a wake_after or a priority. So these fields are sent in commands
+// of their own, the preamble, directly before the PUSH:
 //
 //	[META DATA] [WAKE NANOSECONDS] [PRIORITY NUMBER] PUSH KEY PAYLOAD …
 //

@@ -7,7 +7,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// A probe is a connection that ends after the handshake. It shows which process listens at an address.
+// A probe is a connection that ends after the handshake. It shows which process listens at an
+// address.
 
 // ProbeSelf connects to addr, where a node with this node's name is expected, and reports whether
 // the process that answers is this process. It returns an error if no node with this name completes

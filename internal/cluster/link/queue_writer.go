@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// writeLoop writes the queued data to conn until the queue is closed and empty, or a write fails. While
-// the queue is idle, it sends the frame "heartbeat" twice per interval.
+// writeLoop writes the queued data to conn until the queue is closed and empty, or a write fails.
+// While the queue is idle, it sends the frame "heartbeat" twice per interval.
 func (q *queue) writeLoop(conn net.Conn, interval time.Duration, heartbeat []byte) error {
 	ticker := time.NewTicker(interval / checksPerBeat)
 	defer ticker.Stop()
@@ -32,8 +32,8 @@ func (q *queue) writeLoop(conn net.Conn, interval time.Duration, heartbeat []byt
 // maxSpareChunks limits the capacity of queue.full that is kept after a burst.
 const maxSpareChunks = 256
 
-// take waits for queued data and appends all of it to dst. It appends nothing if the queue is closed and
-// empty.
+// take waits for queued data and appends all of it to dst. It appends nothing if the queue is
+// closed and empty.
 func (q *queue) take(dst []chunk, tick <-chan time.Time, heartbeat []byte) []chunk {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -53,8 +53,8 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, heartbeat []byte) []chu
 // interval has checksPerBeat ticks, so this is half an interval.
 const idleTicks = 2
 
-// awaitData waits until the queue has data or is closed. After idleTicks, it queues the heartbeat itself.
-// The caller must hold mu, which is released during the wait.
+// awaitData waits until the queue has data or is closed. After idleTicks, it queues the heartbeat
+// itself. The caller must hold mu, which is released during the wait.
 func (q *queue) awaitData(tick <-chan time.Time, heartbeat []byte) {
 	ticks := 0
 	q.beforeTake()

@@ -20,8 +20,8 @@ const (
 	maxRefused = 256
 )
 
-// rejectPeer sends a refused peer the reason, and counts the refusal. It also logs the refusal, unless it
-// has recently logged the same one, or the peer succeeds with its other secret.
+// rejectPeer sends a refused peer the reason, and counts the refusal. It also logs the refusal,
+// unless it has recently logged the same one, or the peer succeeds with its other secret.
 func (ls *Links) rejectPeer(ctx context.Context, in *input, err error) {
 	if ctx.Err() != nil {
 		return
@@ -42,8 +42,8 @@ func (ls *Links) rejectPeer(ctx context.Context, in *input, err error) {
 	ls.logRefusal(from, peer.reason, err)
 }
 
-// nameWithWrongSecret returns the name of the node that err refuses because of its secret, or "" for any
-// other error.
+// nameWithWrongSecret returns the name of the node that err refuses because of its secret, or ""
+// for any other error.
 func nameWithWrongSecret(err error) string {
 	if r, ok := errors.AsType[*refusalError](err); ok {
 		return r.peer

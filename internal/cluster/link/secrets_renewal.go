@@ -13,7 +13,8 @@ import (
 //
 //	requestProof ── RENEW NONCE ──> sendProof ── RENEWED MAC… ──> checkProof
 //
-// The link is closed if no MAC is valid, or if none arrives within maxMissedBeats heartbeat intervals.
+// The link is closed if no MAC is valid, or if none arrives within maxMissedBeats heartbeat
+// intervals.
 
 var errNotRenewed = fmt.Errorf("%w: the old secret is no longer accepted, and the other node has not authenticated with the new secret: %s", errSecret, secretHint)
 
@@ -55,8 +56,8 @@ func (a *acceptedConn) requestProof() {
 
 func (e *endpoint) hasAcceptedSecret() bool { return e.links.secrets.has(e.auth.currentSecret()) }
 
-// beginRenewal returns a new nonce for the peer, and closes the link if the proof for it does not arrive
-// in time.
+// beginRenewal returns a new nonce for the peer, and closes the link if the proof for it does not
+// arrive in time.
 func (e *endpoint) beginRenewal() string {
 	nonce := newNonce()
 	e.auth.mu.Lock()
@@ -98,8 +99,8 @@ func (e *endpoint) checkProof(sender role, macs []string) {
 	}
 }
 
-// endRenewal finds the secret with which the peer has computed one of its MACs, and makes it the secret
-// of the link. It returns errNotRenewed if that is none of the given secrets.
+// endRenewal finds the secret with which the peer has computed one of its MACs, and makes it the
+// secret of the link. It returns errNotRenewed if that is none of the given secrets.
 func (s *authState) endRenewal(sender role, secrets [][]byte, macs []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

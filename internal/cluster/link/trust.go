@@ -6,10 +6,10 @@ import (
 	"fmt"
 )
 
-// A link that is down remembers why (Link.Err). If the peer has refused it, that is a mismatchError,
-// whose field "peer" is the peer's standing: it owns keys, owns none, or is excluded because nodes
-// that own keys refuse it. The standing tells this node whether a running cluster keeps it out, or
-// only another outsider.
+// A link that is down remembers why (Link.Err). If the peer has refused it, that is a
+// mismatchError, whose field "peer" is the peer's standing: it owns keys, owns none, or is excluded
+// because nodes that own keys refuse it. The standing tells this node whether a running cluster
+// keeps it out, or only another outsider.
 
 // CheckTrust returns an error if this node has no working link because secrets differ or
 // certificates are not trusted. There are two exceptions:

@@ -49,8 +49,8 @@ func (c *Registration) remove() <-chan struct{} {
 	return applied
 }
 
-// Pending returns the request to work on. A request to add the entry stays pending after MarkApplied,
-// because the entry may get lost.
+// Pending returns the request to work on. A request to add the entry stays pending after
+// MarkApplied, because the entry may get lost.
 func (c *Registration) Pending() Request {
 	c.mu.Lock()
 	defer c.mu.Unlock()

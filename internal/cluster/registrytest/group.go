@@ -260,7 +260,8 @@ func (g *group) wantAlwaysReported(members []*member, counts []int, names ...str
 	}
 }
 
-// wantNeverReported checks that the named node was in no report that the given members have received.
+// wantNeverReported checks that the named node was in no report that the given members have
+// received.
 func (g *group) wantNeverReported(members []*member, name string) {
 	g.t.Helper()
 	for _, m := range members {

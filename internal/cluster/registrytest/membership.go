@@ -11,9 +11,9 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// In these tests, a member is a simulated process, and a report is the list of serving nodes that its
-// registry passes to it. Each member reaches the server through a Proxy, which injects faults. Most
-// checks have this form:
+// In these tests, a member is a simulated process, and a report is the list of serving nodes that
+// its registry passes to it. Each member reaches the server through a Proxy, which injects faults.
+// Most checks have this form:
 //
 //	g.wantReported(all, serving{b})   each member of "all" must soon be told that only b serves
 //	g.wantReported(all, all)          the members of "all" must see exactly each other
@@ -86,8 +86,8 @@ func testStandby(_ *testing.T, g *group) {
 	g.wantAlwaysReported(survivors, before, "n1", "n2")
 }
 
-// testLostSession cuts a process off until its session has expired. It must register again by itself, and
-// must never see itself disappear.
+// testLostSession cuts a process off until its session has expired. It must register again by
+// itself, and must never see itself disappear.
 func testLostSession(_ *testing.T, g *group) {
 	other, lost := g.startJoined("n2")[0], g.joinWithShortSession("n1")
 	all := []*member{lost, other}
@@ -205,7 +205,8 @@ func testInvalidEntries(t *testing.T, g *group) {
 	g.wantReported(all, all)
 }
 
-// testCancelledJoin lets a Join time out. The node must not appear when the server is reachable again.
+// testCancelledJoin lets a Join time out. The node must not appear when the server is reachable
+// again.
 func testCancelledJoin(t *testing.T, g *group) {
 	watcher := g.startJoined("n2")[0]
 	m := g.open("n1")

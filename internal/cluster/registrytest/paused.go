@@ -15,8 +15,8 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// Only a real process can be suspended. So testPausedProcess starts the test binary a second time, as a
-// child. In the child, Run calls runChild instead of the tests.
+// Only a real process can be suspended. So testPausedProcess starts the test binary a second time,
+// as a child. In the child, Run calls runChild instead of the tests.
 
 // processVariable names the environment variable that makes the test binary act as that child. Its
 // value is the server's address, the prefix and the node's name, separated by spaces.

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// A process whose record stands still is silent. It has either ended, or lost the store. In the second
-// case it keeps serving as long as a majority extends its lease (outage.go), and its record must stay
-// until that is over. So this process first collects the same votes, and drops the record only if
-// they leave no room for such a majority.
+// A process whose record stands still is silent. It has either ended, or lost the store. In the
+// second case it keeps serving as long as a majority extends its lease (outage.go), and its record
+// must stay until that is over. So this process first collects the same votes, and drops the record
+// only if they leave no room for such a majority.
 //
-// For example, n1 finds n2 silent. If n3 says that it keeps the record, n2 and n3 are a majority, and
-// n1 waits. If n3 would drop it too, n2 is alone, and n1 drops the record.
+// For example, n1 finds n2 silent. If n3 says that it keeps the record, n2 and n3 are a majority,
+// and n1 waits. If n3 would drop it too, n2 is alone, and n1 drops the record.
 //
 // A record is inherited if it has been silent ever since this process started. Its process has most
 // likely crashed, so it gets less benefit of the doubt.
@@ -49,7 +49,8 @@ func (l *Lease) dropUnlessExtended(ctx context.Context, id string, silent entry)
 // limited, because the machines that could extend it may never answer again.
 const maxMinorityWait = 10 * time.Minute
 
-// mayBeExtended reports whether a silent process may still have the majority that extends its lease.
+// mayBeExtended reports whether a silent process may still have the majority that extends its
+// lease.
 func (l *Lease) mayBeExtended(ctx context.Context, id string, silent entry) bool {
 	// It has promised not to extend its lease.
 	if silent.Yields {
@@ -82,8 +83,8 @@ func hasGivenUp(silent entry, votes []vote) bool {
 	})
 }
 
-// countsAsDead reports whether the voting process is assumed to have ended. A refused connection may
-// also be the work of a firewall, so it is trusted only in a vote on an inherited record.
+// countsAsDead reports whether the voting process is assumed to have ended. A refused connection
+// may also be the work of a firewall, so it is trusted only in a vote on an inherited record.
 func countsAsDead(v vote, silent entry) bool {
 	return v.verdict == refusesConnection && silent.isInherited
 }

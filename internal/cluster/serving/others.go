@@ -16,8 +16,9 @@ func (l *Lease) Others(ctx context.Context) (others []cluster.Process, isComplet
 	return l.others.all(), isComplete
 }
 
-// Active implements cluster.Processes. It returns the other processes that have written their records
-// within half their timeout. While the store fails, this process cannot see that, and returns none.
+// Active implements cluster.Processes. It returns the other processes that have written their
+// records within half their timeout. While the store fails, this process cannot see that, and
+// returns none.
 func (l *Lease) Active() []cluster.Process {
 	if l.storeErr.Load() != nil {
 		return nil
@@ -31,8 +32,9 @@ func (l *Lease) ActiveSince(t time.Time) []cluster.Process {
 	return l.others.processes(func(e *entry) bool { return e.writtenAfter.After(t) })
 }
 
-// HasOtherRules reports whether the record of another process has other rules than this process. The
-// rules are a text for the settings on which all should agree (Config.Rules). It does not block.
+// HasOtherRules reports whether the record of another process has other rules than this process.
+// The rules are a text for the settings on which all should agree (Config.Rules). It does not
+// block.
 func (l *Lease) HasOtherRules() bool {
 	own := l.rules()
 	return l.others.contains(func(e *entry) bool { return e.Rules != own })

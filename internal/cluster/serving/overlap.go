@@ -81,8 +81,8 @@ func (l *Lease) mustYield() bool {
 	return l.IsOverlapping() && l.others.contains(keepsWriting)
 }
 
-// keepsWriting reports whether the process of e still renews its record: since its last write, it has
-// never been silent for half its timeout.
+// keepsWriting reports whether the process of e still renews its record: since its last write, it
+// has never been silent for half its timeout.
 func keepsWriting(e *entry) bool { return !e.wasInactive }
 
 // WasShared reports whether another process is known to have used the store at about the time t.

@@ -22,8 +22,8 @@ func (o *ownState) currentID() string { return *o.id.Load() }
 
 func (o *ownState) chooseID() { o.id.Store(new(idPrefix + rand.Text())) }
 
-// putOwnRecord writes the next record of this process. It returns the time of l.term until which that
-// record lets the process serve, which counts from the start of the write.
+// putOwnRecord writes the next record of this process. It returns the time of l.term until which
+// that record lets the process serve, which counts from the start of the write.
 func (l *Lease) putOwnRecord(ctx context.Context) (ends int64, err error) {
 	ends = l.term.after(l.cfg.Timeout)
 	l.own.counter++

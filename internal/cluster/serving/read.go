@@ -26,12 +26,13 @@ func (r *reads) canShareLast(called time.Time) bool {
 	if r.lastBegan.After(called) {
 		return true
 	}
-	// A failure during the wait is shared too, so that the caller does not wait for a second timeout.
+	// A failure during the wait is shared too, so that the caller does not wait for a second
+	// timeout.
 	return r.lastErr != nil && r.failedAt.After(called)
 }
 
-// Refresh reads the records of the other processes. The end of ctx does not cancel the read, because
-// concurrent calls share its result.
+// Refresh reads the records of the other processes. The end of ctx does not cancel the read,
+// because concurrent calls share its result.
 func (l *Lease) Refresh(ctx context.Context) error { return l.read(context.WithoutCancel(ctx)) }
 
 // refreshUnlessFailing calls Refresh, unless the last renewal has failed. It reports whether it has
@@ -134,8 +135,9 @@ func (l *Lease) isLeftOver(id string, r record) bool {
 		return false
 	}
 
-	// Two processes cannot listen on the same sockets of one machine. So if this one has just started
-	// in the place of r, that process has crashed, unless it was seen to write during the start.
+	// Two processes cannot listen on the same sockets of one machine. So if this one has just
+	// started in the place of r, that process has crashed, unless it was seen to write during the
+	// start.
 	hasSameSockets := r.Place == l.cfg.Place
 	wasSeenWriting := id == l.search.runningID
 	isReplaced := l.reads.isFirst() && hasSameSockets && !wasSeenWriting

@@ -39,8 +39,8 @@ func (l *Lease) FindRunning(ctx context.Context) {
 	}
 }
 
-// watchForWrite reads the records, and then reads them again until one has changed or the time is up.
-// It returns an error only if a read fails.
+// watchForWrite reads the records, and then reads them again until one has changed or the time is
+// up. It returns an error only if a read fails.
 func (l *Lease) watchForWrite(ctx context.Context) error {
 	deadline := time.Now().Add(l.interval * 3 / 2) // A running process writes within this time.
 
@@ -71,7 +71,8 @@ func (l *Lease) watchForWrite(ctx context.Context) error {
 func (l *Lease) pollInterval() time.Duration { return l.interval / 8 }
 
 // noteRunning begins an overlap if another process has written one of the records since FindRunning
-// first read them. That includes a new record: its counter is at least 1, and a missing one reads as 0.
+// first read them. That includes a new record: its counter is at least 1, and a missing one reads
+// as 0.
 func (l *Lease) noteRunning(records map[string]record) {
 	for id, r := range records {
 		if !r.Ended && r.Counter != l.search.first[id].Counter {

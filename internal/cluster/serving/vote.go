@@ -11,8 +11,8 @@ import (
 )
 
 // Processes vote on the record of a lease in two situations. A process that has lost the store asks
-// about its own record, to extend its lease (outage.go). And a process that wants to drop the record
-// of a silent process asks about that record first (drop.go).
+// about its own record, to extend its lease (outage.go). And a process that wants to drop the
+// record of a silent process asks about that record first (drop.go).
 
 // A vote is what another process says about the record of a lease.
 type vote struct {

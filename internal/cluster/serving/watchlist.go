@@ -13,10 +13,11 @@ import (
 type watchlist struct {
 	mu      sync.Mutex
 	entries map[string]*entry // by the ID of the record
-	// ended has the records that are known to have ended. A store that returns from an older snapshot
-	// shows them as running again, so the caller of update first filters them out with hasEnded.
+	// ended has the records that are known to have ended. A store that returns from an older
+	// snapshot shows them as running again, so the caller of update first filters them out with
+	// hasEnded.
 	ended   map[string]ending
-	overlap overlap // is told of each write of another process that a read reveals
+	overlap overlap // is notified of each write by another process that a read reveals
 }
 
 // ending describes a record that is known to have ended.
@@ -30,7 +31,8 @@ type ending struct {
 //
 //	0 ──── active ──── Timeout/2 ──── inactive ──── Timeout ──── its lease must have ended
 //
-// A failure of the store resets the silence to 0, because it may have kept the process from writing.
+// A failure of the store resets the silence to 0, because it may have kept the process from
+// writing.
 type entry struct {
 	record
 	// silence is how long the counter has been seen to stand still while the store answered.

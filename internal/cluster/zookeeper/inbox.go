@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// A session is replaced if the servers have refused it maxRefusals times in a row, over a period
-	// of at least minRefusalTimeouts session timeouts. Servers refuse a session forever if they have
-	// lost data that this process has seen. The minimum period is needed because servers also refuse a
-	// session temporarily, while they start or have no quorum.
+	// A session is replaced if the servers have refused it maxRefusals times in a row, over a
+	// period of at least minRefusalTimeouts session timeouts. Servers refuse a session forever if
+	// they have lost data that this process has seen. The minimum period is needed because servers
+	// also refuse a session temporarily, while they start or have no quorum.
 	maxRefusals        = 5
 	minRefusalTimeouts = 5
 )
@@ -51,8 +51,8 @@ func (in *inbox) add(e zk.Event) {
 	}
 }
 
-// applyTo marks the cached directories that the recorded events affect, so that they are read again.
-// It then forgets these events.
+// applyTo marks the cached directories that the recorded events affect, so that they are read
+// again. It then forgets these events.
 func (in *inbox) applyTo(dirs map[string]*dir) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

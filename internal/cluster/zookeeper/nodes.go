@@ -18,7 +18,8 @@ func (s *session) nodes() (nodes []cluster.Node, err error) {
 	if err := s.list(root); err != nil {
 		return nil, err
 	}
-	// list leaves only a missing znode unwatched, and its children cannot be watched until it exists.
+	// list leaves only a missing znode unwatched, and its children cannot be watched until it
+	// exists.
 	if isMissing := !root.watched; isMissing {
 		if err := s.createPersistent(root.path); err != nil {
 			return nil, err

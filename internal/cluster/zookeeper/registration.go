@@ -27,8 +27,8 @@ const (
 	withheld            // the znode is removed, and a caller that requests it keeps waiting
 )
 
-// applyRegistration creates or removes this process's znode, as the registration c requests. It reads
-// the znodes and corrects them, until a read shows that nothing is left to do.
+// applyRegistration creates or removes this process's znode, as the registration c requests. It
+// reads the znodes and corrects them, until a read shows that nothing is left to do.
 //
 //	Request | Permission | The znode | The waiting caller
 //	Add     | allowed    | exists    | returns

@@ -150,8 +150,8 @@ func (s *session) reconcile(reporter *registry.Reporter) time.Duration {
 	return wait
 }
 
-// registerAndReport corrects this process's registrations and reports the nodes. It returns the delay
-// until the next round, or noDeadline.
+// registerAndReport corrects this process's registrations and reports the nodes. It returns the
+// delay until the next round, or noDeadline.
 //
 // The process has up to two znodes: one as a node, and one as a server of MessageRPC. It can store
 // messages only while it serves under its node's name, so the second must lie within the first:
@@ -187,8 +187,8 @@ func (s *session) registerAndReport(reporter *registry.Reporter) (wait time.Dura
 	return shorterDelay(graceLeft, untilNextRemoval), nil
 }
 
-// reportNodes reads all registered processes, reports the nodes, and updates s.serves. It returns the
-// result of reporter.Update.
+// reportNodes reads all registered processes, reports the nodes, and updates s.serves. It returns
+// the result of reporter.Update.
 func (s *session) reportNodes(reporter *registry.Reporter) (graceLeft time.Duration, err error) {
 	nodes, err := s.nodes()
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 	"gopush/internal/store"
 )
 
-// A ledger keeps the record of each name in the store, and appends the events. A name is a user, a key
-// or a member of a key, and its record describes its last event, such as user.online. The record is
-// stored twice, so that the next leader can finish the work after a crash:
+// A ledger keeps the record of each name in the store, and appends the events. A name is a user, a
+// key or a member of a key, and its record describes its last event, such as user.online. The
+// record is stored twice, so that the next leader can finish the work after a crash:
 //
 //  1. The method save stores the record as pending.
 //  2. The method complete appends its event, and then stores the record as appended.
@@ -26,8 +26,8 @@ import (
 type ledger struct {
 	cfg        *Config
 	needsSweep *atomic.Bool // set when an event may be missing
-	// origin tells when the set of the records was created, so it changes if the store loses them. It
-	// is kept in that set, as the Version of the item originName. It is 0 before the first load.
+	// origin tells when the set of the records was created, so it changes if the store loses them.
+	// It is kept in that set, as the Version of the item originName. It is 0 before the first load.
 	origin int64
 }
 
@@ -66,7 +66,8 @@ func pendingAmong(records []record) (pending []record) {
 
 // setOrigin sets lg.origin from the stored item, which it creates if it is nil. If the origin has
 // changed, the store has lost the records. The users and keys that have left since will then get no
-// event, so the backend is told, and the present ones are reported again.
+// event, so setOrigin sends the backend a loss event, and the present users and keys are reported
+// again.
 func (lg *ledger) setOrigin(ctx context.Context, item *store.Item) error {
 	if item == nil {
 		created, _, err := lg.cfg.Items.CreateItem(ctx, store.Item{Set: lg.cfg.recordSet(), Name: originName, Version: numberAt(time.Now())})

@@ -12,8 +12,9 @@ import (
 // versions of one message) ends with the ID of its current version. So a query by name reads one
 // row, but a query by the ID of a replaced version may have to search all series.
 
-// Current implements store.Versions.CurrentVersion. It returns the current version of the series with
-// the name q.Name or, without a name, of the series that has or had a message with the ID q.ID.
+// Current implements store.Versions.CurrentVersion. It returns the current version of the series
+// with the name q.Name or, without a name, of the series that has or had a message with the ID
+// q.ID.
 func Current(r Reader, q store.VersionQuery) *message.Message {
 	if q.Name != "" {
 		return currentOf(r, rowOfSeries(r, q.Name))
@@ -40,8 +41,8 @@ func currentOf(r Reader, ids []int64) *message.Message {
 	return r.Message(lastOf(ids))
 }
 
-// findNewest returns the newest ID of each series that has one of the given IDs. No row leads from an
-// ID to its series, so it searches all series.
+// findNewest returns the newest ID of each series that has one of the given IDs. No row leads from
+// an ID to its series, so it searches all series.
 func findNewest(r Reader, ids []int64) (newest []int64) {
 	if len(ids) == 0 {
 		return nil
@@ -61,8 +62,8 @@ func findNewest(r Reader, ids []int64) (newest []int64) {
 
 // hasID reports whether the series with the given hash and row has the ID.
 func hasID(r Reader, hash string, row []int64, id int64) bool {
-	// The row has the first ID and the newest ones. With the row 10 70 80, the IDs between 10 and 70
-	// have moved to chunks, which are further rows of the series (see series.go).
+	// The row has the first ID and the newest ones. With the row 10 70 80, the IDs between 10 and
+	// 70 have moved to chunks, which are further rows of the series (see series.go).
 	mayBeInChunk := len(row) > 1 && row[0] < id && id < row[1]
 	if !mayBeInChunk {
 		return slices.Contains(row, id)
@@ -81,9 +82,9 @@ func firstRow(r Reader, prefix, from string) (name string, row []int64) {
 	return "", nil
 }
 
-// SkipReplaced implements store.Versions.SkipReplaced. It maps each ID in a run, a range of replaced
-// messages, to the ID before that run. With the run (20, 40], the IDs 10, 30 and 50 become 10, 20
-// and 50.
+// SkipReplaced implements store.Versions.SkipReplaced. It maps each ID in a run, a range of
+// replaced messages, to the ID before that run. With the run (20, 40], the IDs 10, 30 and 50 become
+// 10, 20 and 50.
 func SkipReplaced(r Reader, ids []int64) []int64 {
 	skipped := slices.Clone(ids)
 	for i, id := range ids {

@@ -2,9 +2,9 @@
 // scripts of the shared stores follow the same rules.
 //
 // A new version of a message removes the old one from the store. The store must still know which
-// message an old ID stands for, and that the hole in the key's IDs is no loss. So it keeps series and
-// runs. A series consists of all versions of one message, and a run is a range of IDs whose messages
-// were all replaced.
+// message an old ID stands for, and that the hole in the key's IDs is no loss. So it keeps series
+// and runs. A series consists of all versions of one message, and a run is a range of IDs whose
+// messages were all replaced.
 //
 // A key with versions has these rows, ordered by name. HASH identifies a series.
 //
@@ -14,16 +14,16 @@
 //	r LAST       the field Before of a store.Run
 //	s HASH       the ID at which a series begins, and then its newest IDs
 //
-// For example, a key gets the messages 10, 20, 30 and 40, of which all but 20 have the name "price".
-// Only 20 and 40 stay stored, with these rows besides the state:
+// For example, a key gets the messages 10, 20, 30 and 40, of which all but 20 have the name
+// "price". Only 20 and 40 stay stored, with these rows besides the state:
 //
 //	r 10      0            the run 0 < ID <= 10
 //	r 30      20           the run 20 < ID <= 30
 //	s price   10 10 30 40  the series begins at 10, and has the versions 10, 30 and 40
 //
-// Plain appends, trims, expiry and older versions of gopush remove messages without changing the rows.
-// The rows of a series are therefore valid only while its newest version is stored. The row of a run
-// never becomes invalid. Removing outdated rows only saves space.
+// Plain appends, trims, expiry and older versions of gopush remove messages without changing the
+// rows. The rows of a series are therefore valid only while its newest version is stored. The row
+// of a run never becomes invalid. Removing outdated rows only saves space.
 package lineage
 
 import (
@@ -78,17 +78,18 @@ func Replace(w Writer, e *store.Entry) bool {
 	addsChunk := target.isRowFull()
 	e.Replaced = s.supersede(w, target, &e.Message)
 	if addsChunk {
-		// A signal is a message that only says that something has changed. A series of signals forgets
-		// its old IDs, or it would grow without end. Other series keep them all.
+		// A signal is a message that only says that something has changed. A series of signals
+		// forgets its old IDs, or it would grow without end. Other series keep them all.
 		forgetChunks(w, target.hash, store.SignalIDsFrom(&e.Message))
 	}
 	s.save(w)
 	return true
 }
 
-// adoptUpTo examines the messages that were appended since the last replacement, up to the key's last
-// ID. They can include versions that were stored without store.Entry.Replaces, as in data of 0.5.0. To
-// adopt such a version is to add it to its series, and to remove the message that it replaces.
+// adoptUpTo examines the messages that were appended since the last replacement, up to the key's
+// last ID. They can include versions that were stored without store.Entry.Replaces, as in data of
+// 0.5.0. To adopt such a version is to add it to its series, and to remove the message that it
+// replaces.
 func (s *state) adoptUpTo(w Writer, last int64) {
 	if s.indexed >= last { // All versions up to s.indexed are already in their series.
 		return
@@ -125,7 +126,8 @@ func (s *state) supersede(w Writer, target series, m *message.Message) (removed 
 }
 
 // addRun stores a run, merged with the runs that it touches. For example, the run (20, 30] joins
-// (10, 20] on its left and (30, 40] on its right to (10, 40]. The argument "newest" is the key's last ID.
+// (10, 20] on its left and (30, 40] on its right to (10, 40]. The argument "newest" is the key's
+// last ID.
 func (s *state) addRun(w Writer, run store.Run, newest int64) {
 	var merged int64 // the number of neighbours whose rows disappear
 
@@ -158,8 +160,8 @@ func Delete(w Writer, ids []int64, byAnyID bool) []store.Version {
 	return append(deleted, current...)
 }
 
-// deleteStored deletes the messages with exactly the given IDs, and returns the IDs that name none. A
-// series ends with its current version.
+// deleteStored deletes the messages with exactly the given IDs, and returns the IDs that name none.
+// A series ends with its current version.
 func deleteStored(w Writer, ids []int64) (deleted []store.Version, missing []int64) {
 	for _, id := range ids {
 		m := w.Message(id)

@@ -83,8 +83,8 @@ func forgetChunks(w Writer, hash string, below int64) {
 	}
 }
 
-// nextNames returns the names of up to pruneRows rows from the cursor on, and the cursor for the next
-// call. A cursor is the first eight bytes of a name after its prefix, as a number.
+// nextNames returns the names of up to pruneRows rows from the cursor on, and the cursor for the
+// next call. A cursor is the first eight bytes of a name after its prefix, as a number.
 func nextNames(r Reader, prefix string, cursor int64) (names []string, next int64) {
 	for name := range r.Rows(prefix, encodeID(cursor)) {
 		if len(names) == pruneRows {

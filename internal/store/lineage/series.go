@@ -7,12 +7,13 @@ import (
 	"gopush/internal/store"
 )
 
-// A series is the list of all versions of one message. Only the newest version stays stored, and rows
-// of numbers keep the IDs of all of them.
+// A series is the list of all versions of one message. Only the newest version stays stored, and
+// rows of numbers keep the IDs of all of them.
 //
-// The row of a series has the ID at which the series begins, shown before the bar, and then the IDs of
-// its newest versions. A replacement rewrites that row, so it must stay short: when it is full, the
-// versions move to a row of their own, a chunk. If store.IDsPerChunk were 3, a series would grow so:
+// The row of a series has the ID at which the series begins, shown before the bar, and then the IDs
+// of its newest versions. A replacement rewrites that row, so it must stay short: when it is full,
+// the versions move to a row of their own, a chunk. If store.IDsPerChunk were 3, a series would
+// grow so:
 //
 //	New version  Row              Chunks
 //	10           10 | 10

@@ -143,8 +143,9 @@ func checkDatabase(cfg *Config, names []string, db *pebbledb.DB) (journalFiles, 
 	return journals, journals.checkNumbers()
 }
 
-// isNewStore reports whether the given files are those of a store that has never completed its first
-// start. That start creates journal 1, then the first table, and only then writes to the journal.
+// isNewStore reports whether the given files are those of a store that has never completed its
+// first start. That start creates journal 1, then the first table, and only then writes to the
+// journal.
 func isNewStore(names []string, journals journalFiles) bool {
 	if len(journals.numbers) == 0 {
 		return !slices.ContainsFunc(names, isTableName)

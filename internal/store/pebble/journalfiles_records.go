@@ -10,16 +10,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// This file reads the bytes of a journal, none of which it trusts. Lengths and the checksum have four
-// bytes each, and are little-endian.
+// This file reads the bytes of a journal, none of which it trusts. Lengths and the checksum have
+// four bytes each, and are little-endian.
 //
 //	journal: RECORD…
 //	record:  LENGTH CHECKSUM (LENGTH BATCH)…
 //	batch:   SEQUENCE COUNT ENTRY…    as pebble encodes it
 //	entry:   KIND NAME [VALUE]        NAME and VALUE begin with their length as a varint
 
-// eachRecord calls visit for the valid records of a journal. It skips the first invalid record, and ends
-// at the second. The argument followsInvalid is true for all records after the skipped one.
+// eachRecord calls visit for the valid records of a journal. It skips the first invalid record, and
+// ends at the second. The argument followsInvalid is true for all records after the skipped one.
 func (f journalFiles) eachRecord(number uint64, visit func(record []byte, followsInvalid bool) error) error {
 	file, err := f.disk.Open(f.disk.PathJoin(f.dir, journalName(number)), vfs.SequentialReadsOption)
 	if err != nil {
@@ -143,8 +143,8 @@ func hasMessageEntry(batch []byte) bool {
 	return false
 }
 
-// isValidBatch reports whether b is a well-formed batch with the declared number of entries. Pebble does
-// not check this, and panics or hangs on a malformed batch.
+// isValidBatch reports whether b is a well-formed batch with the declared number of entries. Pebble
+// does not check this, and panics or hangs on a malformed batch.
 func isValidBatch(b []byte) bool {
 	const sequenceBytes, countBytes = 8, 4
 	if len(b) < sequenceBytes+countBytes {

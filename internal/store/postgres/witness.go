@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// After a failover, a node tells the new server which commits it must have. If one is missing, the server
-// records a loss. The node names its commits in two ways:
+// After a failover, a node tells the new server which commits it must have. If one is missing, the
+// server records a loss. The node names its commits in two ways:
 //
 //   - By term and number. A term is a period in which one server process holds the data. A sequence
 //     numbers the commits.
 //   - By transaction ID (xid). A number reaches the WAL before its commit does, so only the ID shows
 //     that the transaction has committed on the new server.
 //
-// The xid alone is not enough either. An empty transaction has none, a server cannot always tell its
-// status, and the new server may give the xid of a lost transaction to another one. The number is
-// compared with the last one that survived its term, which later commits do not change.
+// The xid alone is not enough either. An empty transaction has none, a server cannot always tell
+// its status, and the new server may give the xid of a lost transaction to another one. The number
+// is compared with the last one that survived its term, which later commits do not change.
 //
 // A switchover is a planned failover: the primary is shut down, and a standby is promoted. An
 // asynchronous standby cannot know whether it got everything, so it assumes a loss unless all nodes
@@ -53,8 +53,9 @@ type witness struct {
 	mu     sync.Mutex
 	latest commit // has the highest number
 	// recent holds the commits that may be this node's last one in the WAL. A transaction gets its
-	// number before it commits, so concurrent commits can reach the WAL in another order than that of
-	// their numbers. Only a commit that was acknowledged before another was sent is surely earlier.
+	// number before it commits, so concurrent commits can reach the WAL in another order than that
+	// of their numbers. Only a commit that was acknowledged before another was sent is surely
+	// earlier.
 	recent  []commit
 	outage  time.Time // the first report of an outage after the latest commit, or zero
 	idLimit int64     // the highest ID limit that this node has written

@@ -17,17 +17,19 @@ import (
 )
 
 // A key whose record (the Redis key with its last ID and counters) is gone looks as if it never had
-// messages. So for a key without a record, the store reports an Info.Since above all IDs that the key may
-// have had. Clients that resume from an earlier ID then get a gap notice. A record can be gone because:
+// messages. So for a key without a record, the store reports an Info.Since above all IDs that the
+// key may have had. Clients that resume from an earlier ID then get a gap notice. A record can be
+// gone because:
 //
 //	Cause                                 The key's IDs were at most
 //	Redis was emptied                     dataHistory.created
 //	a full Redis has evicted the record   dataHistory.evictedUpTo
 //	the record has expired                the current time minus retention
 //
-// Evictions show in a counter in the INFO of each master. Twice a second, setformat.lua compares the
-// counters with their saved values, and raises evictedUpTo if one has risen. Between these checks, a
-// script that finds no record reads the counter itself; see the function "began" in lua/record.lua.
+// Evictions show in a counter in the INFO of each master. Twice a second, setformat.lua compares
+// the counters with their saved values, and raises evictedUpTo if one has risen. Between these
+// checks, a script that finds no record reads the counter itself; see the function "began" in
+// lua/record.lua.
 //
 // A Redis that has gone back in time is a different case, which the guard detects (guard.go).
 
@@ -70,14 +72,14 @@ func (h *dataHistory) since(now time.Time) int64 {
 	return max(h.created, h.evictedUpTo, message.IDAt(now.Add(-retention)))
 }
 
-// formatSince returns the ID up to which Redis may have lost messages, as a script argument. Each ID in
-// it has 19 digits:
+// formatSince returns the ID up to which Redis may have lost messages, as a script argument. Each
+// ID in it has 19 digits:
 //
 //	SINCE                    if no master has an eviction policy
 //	SINCEBOUND STATE STATE…  otherwise; the two IDs SINCE and BOUND have no space between them
 //
-// Each STATE has the last known eviction counter of a master. If a script finds that the counter of its
-// server has risen, it uses BOUND, which is above all message IDs, in place of SINCE.
+// Each STATE has the last known eviction counter of a master. If a script finds that the counter of
+// its server has risen, it uses BOUND, which is above all message IDs, in place of SINCE.
 func (d *dataTracker) formatSince(now time.Time) string {
 	h := d.history.Load()
 	since := formatID(h.since(now))
@@ -104,8 +106,9 @@ func (d *dataTracker) highestID(now time.Time) int64 {
 	return max(message.IDAt(now), d.knownLimit.Load(), d.LastLoss().UpTo+1)
 }
 
-// idUpperBound is like highestID, but also covers the other nodes, by adding a margin. It can be far
-// ahead of the clock: whenever Redis evicts the nodes' saved limits, they skip to IDs above all of them.
+// idUpperBound is like highestID, but also covers the other nodes, by adding a margin. It can be
+// far ahead of the clock: whenever Redis evicts the nodes' saved limits, they skip to IDs above all
+// of them.
 func (d *dataTracker) idUpperBound(now time.Time) int64 {
 	return d.highestID(now) + int64(maxLimitAdvance/message.IDTick)
 }
@@ -156,8 +159,8 @@ func (d *dataTracker) applyFormat(reply rueidis.RedisMessage, masterStates strin
 	return nil
 }
 
-// formatEntry holds the fields of the format entry. A reply has the version of the data layout, and then
-// these fields in order.
+// formatEntry holds the fields of the format entry. A reply has the version of the data layout, and
+// then these fields in order.
 type formatEntry struct {
 	created     int64  // see dataHistory
 	identity    string // see Identity; empty in old data, until a newer node writes it

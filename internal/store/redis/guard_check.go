@@ -9,11 +9,11 @@ import (
 	"gopush/internal/store"
 )
 
-// A check finds out whether Redis has lost writes. Its result is a term: the masters that may be used,
-// and the latest loss. Redis stores one term for all nodes, and each node keeps its own copy, which its
-// scripts contain. For example, a node finds the master B in place of A, and B lacks its latest write.
-// The node then replaces the term {A, no loss} with {B, a loss up to now}, first in Redis and then in
-// its own copy. A check takes these steps:
+// A check finds out whether Redis has lost writes. Its result is a term: the masters that may be
+// used, and the latest loss. Redis stores one term for all nodes, and each node keeps its own copy,
+// which its scripts contain. For example, a node finds the master B in place of A, and B lacks its
+// latest write. The node then replaces the term {A, no loss} with {B, a loss up to now}, first in
+// Redis and then in its own copy. A check takes these steps:
 //
 //  1. surveyShards asks which server answers for each shard, the data of one master.
 //  2. findMissing looks there for this node's latest writes, which the witness remembers. One of them
@@ -57,8 +57,8 @@ func (g *guard) ownTerm() term { return g.redis.term.Load().term }
 // nothingMissing is the result of findMissing if Redis has all writes. It is below every date.
 const nothingMissing = 0
 
-// findMissing returns the date of this node's latest write that Redis lacks. A date is the time of a
-// write as a message ID, so a recorded loss covers the write if Loss.UpTo is at least its date.
+// findMissing returns the date of this node's latest write that Redis lacks. A date is the time of
+// a write as a message ID, so a recorded loss covers the write if Loss.UpTo is at least its date.
 func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, err error) {
 	for _, s := range shards {
 		isNew := !g.hasAccepted(s.server)
@@ -76,9 +76,9 @@ func (g *guard) findMissing(ctx context.Context, shards survey) (missing int64, 
 	return missing, nil
 }
 
-// forgetEmptiedData resets the witness if Redis has lost all its data, and reports whether it has. Such
-// a loss needs no place in the term, because no outdated record is left. Emptied data also gets a new
-// format entry (see dataTracker), which has a random identity and the time of the loss.
+// forgetEmptiedData resets the witness if Redis has lost all its data, and reports whether it has.
+// Such a loss needs no place in the term, because no outdated record is left. Emptied data also
+// gets a new format entry (see dataTracker), which has a random identity and the time of the loss.
 func (g *guard) forgetEmptiedData(ctx context.Context, shards survey, missing int64) (wasEmptied bool, err error) {
 	if g.redis.pool.isCluster() {
 		return false, nil // If one shard is emptied, the others keep their records.
@@ -101,8 +101,8 @@ func (g *guard) forgetEmptiedData(ctx context.Context, shards survey, missing in
 	return true, nil
 }
 
-// settle takes the steps 3 to 5. It returns errUnconfirmed if a server still waits for other nodes. The
-// argument "missing" is the result of findMissing.
+// settle takes the steps 3 to 5. It returns errUnconfirmed if a server still waits for other nodes.
+// The argument "missing" is the result of findMissing.
 func (g *guard) settle(ctx context.Context, shards survey, missing int64) error {
 	next, v, err := g.storeNextTerm(ctx, shards, missing)
 	for errors.Is(err, errTermReplaced) { // Another node was faster, so begin again from its term.
@@ -121,8 +121,8 @@ func (g *guard) settle(ctx context.Context, shards survey, missing int64) error 
 	return nil
 }
 
-// storeNextTerm judges the servers, and brings the stored term up to date. It returns errTermReplaced if
-// another node has changed that term meanwhile.
+// storeNextTerm judges the servers, and brings the stored term up to date. It returns
+// errTermReplaced if another node has changed that term meanwhile.
 func (g *guard) storeNextTerm(ctx context.Context, shards survey, missing int64) (term, verdict, error) {
 	stored, err := g.readTerm(ctx)
 	if err != nil {
@@ -138,7 +138,8 @@ func (g *guard) storeNextTerm(ctx context.Context, shards survey, missing int64)
 	return next, v, g.replaceTerm(ctx, stored, next)
 }
 
-// decideNextTerm returns the term that must follow the stored one, and the verdict on which it rests.
+// decideNextTerm returns the term that must follow the stored one, and the verdict on which it
+// rests.
 func (g *guard) decideNextTerm(ctx context.Context, stored term, shards survey, missing int64) (term, verdict, error) {
 	// If this node knows a later loss, Redis has lost the record of it too, and gets it back.
 	next := stored.withLaterLossOf(g.ownTerm())
@@ -157,11 +158,11 @@ func (g *guard) decideNextTerm(ctx context.Context, stored term, shards survey, 
 	return next, v, err
 }
 
-// addLoss returns t with a new loss. Nobody knows which messages are gone, so the loss covers all IDs
-// that any node may have assigned.
+// addLoss returns t with a new loss. Nobody knows which messages are gone, so the loss covers all
+// IDs that any node may have assigned.
 func (g *guard) addLoss(ctx context.Context, t term, missing int64, cause string) (term, error) {
-	// Each node saves in Redis the highest ID that it may assign. Redis may have lost the latest of these
-	// limits too, so the missing write and the previous loss count as well.
+	// Each node saves in Redis the highest ID that it may assign. Redis may have lost the latest of
+	// these limits too, so the missing write and the previous loss count as well.
 	read := g.redis.B().Hvals().Key(g.keyspace.limitsName()).Build()
 	limits, err := g.redis.pool.do(ctx, read)[0].AsIntSlice()
 	if err != nil {
@@ -177,8 +178,9 @@ func (g *guard) addLoss(ctx context.Context, t term, missing int64, cause string
 	upTo := g.data.idUpperBound(now)
 	t.loss = store.Loss{UpTo: upTo - upTo%message.IDStep, Cause: cause} // rounded to a valid ID
 
-	// A loss begins a new epoch (see store.Epochs), whose number must be above those of the lost epochs.
-	// Nodes begin far fewer than one epoch per millisecond, so the Unix time in milliseconds is enough.
+	// A loss begins a new epoch (see store.Epochs), whose number must be above those of the lost
+	// epochs. Nodes begin far fewer than one epoch per millisecond, so the Unix time in
+	// milliseconds is enough.
 	t.firstEpoch = max(t.firstEpoch+1, now.UnixMilli())
 	return t, nil
 }

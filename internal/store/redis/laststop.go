@@ -13,23 +13,25 @@ import (
 	"time"
 )
 
-// When a machine with Redis and the only node reboots, no running node can confirm that Redis has all
-// writes, so clients would get needless gap notices. A checkpoint can prove it instead. That is a number
-// that the node keeps raising in Redis: a server that has a checkpoint also has all earlier writes.
+// When a machine with Redis and the only node reboots, no running node can confirm that Redis has
+// all writes, so clients would get needless gap notices. A checkpoint can prove it instead. That is
+// a number that the node keeps raising in Redis: a server that has a checkpoint also has all
+// earlier writes.
 //
-// So a node that shuts down cleanly saves its last checkpoints in a file, and checks at its next start
-// that Redis still has them. The file says nothing about writes after the shutdown. It is therefore
-// trusted only once, only for a short time, and only if Redis shows no trace of another node.
+// So a node that shuts down cleanly saves its last checkpoints in a file, and checks at its next
+// start that Redis still has them. The file says nothing about writes after the shutdown. It is
+// therefore trusted only once, only for a short time, and only if Redis shows no trace of another
+// node.
 //
 //	each check:  describeStop ─> g.stop
 //	shutdown:    g.stop ─> saveLastStop ─> lastStopFile
 //	next start:  lastStopFile ─> useLastStop ─> clues.rebooted, the masters that need no confirmation
 //
-// A check is the guard's periodic look at Redis. It surveys the shards (the data of each master), and
-// raises their checkpoints. Redis knows each process that does so as a witness.
+// A check is the guard's periodic look at Redis. It surveys the shards (the data of each master),
+// and raises their checkpoints. Redis knows each process that does so as a witness.
 //
-// If Redis stops first, the node's last writes may have no checkpoint after them. The node then saves
-// nothing, because no setting of Redis proves that it comes back with its latest files.
+// If Redis stops first, the node's last writes may have no checkpoint after them. The node then
+// saves nothing, because no setting of Redis proves that it comes back with its latest files.
 
 // succeedScript makes a process the successor of one that has stopped; see takeOverFrom.
 var succeedScript = newScript("allow-oom", false, []string{"succeed"})
@@ -49,8 +51,9 @@ type lastStop struct {
 	Checkpoints map[string]int64 `json:"checkpoints"` // by the tag of the shard
 	IDLimit     int64            `json:"id_limit"`    // the highest limit that the node knew
 
-	// coveredWrites is how many writes the node had made before the oldest of these checkpoints. If it has
-	// made more (see caller.writes), the checkpoints do not prove those. The field is not saved.
+	// coveredWrites is how many writes the node had made before the oldest of these checkpoints. If
+	// it has made more (see caller.writes), the checkpoints do not prove those. The field is not
+	// saved.
 	coveredWrites int64
 }
 
@@ -102,8 +105,8 @@ func (g *guard) saveLastStop(dir string) {
 	}
 }
 
-// writeLastStop writes lastStopFile in dir. The file needs no sync: if it is missing or damaged, the
-// node merely assumes that a restarted Redis has lost data.
+// writeLastStop writes lastStopFile in dir. The file needs no sync: if it is missing or damaged,
+// the node merely assumes that a restarted Redis has lost data.
 func writeLastStop(dir string, stop lastStop) error {
 	text, err := json.Marshal(stop)
 	if err != nil {
@@ -144,8 +147,9 @@ func (g *guard) useLastStop(ctx context.Context, dir string) {
 	g.clues.rebooted = rebooted
 }
 
-// continueFromLastStop makes this process the successor of the one that wrote lastStopFile. It returns
-// the masters that have restarted since then, and have lost nothing. It fails if the file proves nothing.
+// continueFromLastStop makes this process the successor of the one that wrote lastStopFile. It
+// returns the masters that have restarted since then, and have lost nothing. It fails if the file
+// proves nothing.
 func (g *guard) continueFromLastStop(ctx context.Context, dir string) (rebooted serverIDs, err error) {
 	stop, err := takeLastStop(dir)
 	if err != nil {
@@ -166,7 +170,8 @@ func (g *guard) continueFromLastStop(ctx context.Context, dir string) (rebooted 
 	if !shards.hasCheckpoints(stop.Checkpoints) {
 		return nil, errors.New("redis lacks it")
 	}
-	// A new master that was already running before the stop has not restarted, but has been promoted.
+	// A new master that was already running before the stop has not restarted, but has been
+	// promoted.
 	rebooted = shards.mastersStartedWithin(g.now().Sub(stop.Time))
 
 	if err := g.takeOverFrom(ctx, stop); err != nil {
@@ -175,7 +180,8 @@ func (g *guard) continueFromLastStop(ctx context.Context, dir string) (rebooted 
 	return rebooted, nil
 }
 
-// hasCheckpoints reports whether all shards have answered, and each has reached its saved checkpoint.
+// hasCheckpoints reports whether all shards have answered, and each has reached its saved
+// checkpoint.
 func (v survey) hasCheckpoints(saved map[string]int64) bool {
 	found := map[string]int64{}
 	for _, s := range v {

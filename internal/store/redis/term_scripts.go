@@ -12,8 +12,8 @@ import (
 //
 //	local lostUpTo, firstEpoch = nil, nil -- 5ba93c9d…
 //
-// So the scripts know the latest loss without an argument or a read. And a server that does not belong to
-// the term has not cached them, so it refuses every call; see guard.go.
+// So the scripts know the latest loss without an argument or a read. And a server that does not
+// belong to the term has not cached them, so it refuses every call; see guard.go.
 type termScripts struct {
 	term
 
@@ -53,8 +53,9 @@ func (sc script) withPrelude(line string) script {
 
 // prelude returns the line of Lua that describes the term. lua/record.lua explains its variables.
 //
-// The guard depends on the Lua comment at the end, a hash of the term's servers. It gives every script
-// a new digest when the servers change, so that no server has that script from an earlier term.
+// The guard depends on the Lua comment at the end, a hash of the term's servers. It gives every
+// script a new digest when the servers change, so that no server has that script from an earlier
+// term.
 func (t term) prelude() string {
 	values := "nil, nil"
 	if t.loss.UpTo > 0 {

@@ -17,8 +17,9 @@ import (
 //   - A checkpoint is a number that a node keeps raising in each shard, to recognize older data.
 //
 // The data of a changed server cannot show that it is complete. So each node looks for its own
-// latest writes (see witness). If it finds them, it confirms the server, in a Redis hash that the other
-// nodes read. A server that is not confirmed by all nodes after a few seconds is judged without them:
+// latest writes (see witness). If it finds them, it confirms the server, in a Redis hash that the
+// other nodes read. A server that is not confirmed by all nodes after a few seconds is judged
+// without them:
 //
 //	Evidence                                                        Verdict
 //	a node misses one of its writes                                 a loss
@@ -27,8 +28,8 @@ import (
 //	some node stays silent, and Redis is set up to lose nothing     no loss
 //	some node stays silent otherwise, or no node was running        a loss, as a precaution
 //
-// The guard first calls confirm, and then judge. That gets a finding for each shard from examine, which
-// leaves the changed servers to consultNodes, and combines the findings into one verdict.
+// The guard first calls confirm, and then judge. That gets a finding for each shard from examine,
+// which leaves the changed servers to consultNodes, and combines the findings into one verdict.
 
 var confirmScript = newScript("allow-oom", false, []string{"poll", "confirm"})
 
@@ -79,15 +80,15 @@ func (e evidence) certainCause() string {
 	return ""
 }
 
-// clues help a node to judge the servers of one restart or failover. They must not count for the next
-// one, so the guard drops them as soon as no server waits for a confirmation.
+// clues help a node to judge the servers of one restart or failover. They must not count for the
+// next one, so the guard drops them as soon as no server waits for a confirmation.
 type clues struct {
 	waits map[string]serverWait // the waits for unconfirmed servers, by their IDs
 	// rebooted lists the masters that restarted without losing data while this node was stopped;
 	// see laststop.go.
 	rebooted serverIDs
-	// formerMasters stands in for the term in data of versions before 0.6.0. It is the field "masters"
-	// of the format entry (see dataTracker), as it was before this node started.
+	// formerMasters stands in for the term in data of versions before 0.6.0. It is the field
+	// "masters" of the format entry (see dataTracker), as it was before this node started.
 	formerMasters string
 }
 
@@ -150,11 +151,12 @@ func (g *guard) examine(ctx context.Context, s *shard, e evidence) finding {
 	return g.consultNodes(s, e.confirmed)
 }
 
-// consultNodes judges a master that has replaced another, by the confirmations of the nodes. It does not
-// block, but counts the time for which the master has awaited them.
+// consultNodes judges a master that has replaced another, by the confirmations of the nodes. It
+// does not block, but counts the time for which the master has awaited them.
 func (g *guard) consultNodes(s *shard, confirmed confirmations) finding {
 	// Nodes that have all just started would confirm any server, because they miss no write. So
-	// confirmations count only for a node that has watched the shard, that is, has used the former master.
+	// confirmations count only for a node that has watched the shard, that is, has used the former
+	// master.
 	m, hasWatched := s.server, g.witness.hasWatched(s)
 	if hasWatched && confirmed.byAll(m) {
 		return isSound
@@ -241,8 +243,8 @@ func (c confirmations) byAll(m *masterState) bool {
 }
 
 // confirm tells the other nodes that the masters of the survey have all writes of this node, and
-// returns what all nodes have confirmed. It also updates g.isAlone. The caller must have checked that
-// no write is missing.
+// returns what all nodes have confirmed. It also updates g.isAlone. The caller must have checked
+// that no write is missing.
 func (g *guard) confirm(ctx context.Context, shards survey) confirmations {
 	masters := slices.DeleteFunc(slices.Clone(shards), func(s shard) bool { return s.server.isReplica })
 	if len(masters.servers()) == 0 {

@@ -18,11 +18,12 @@ import (
 //
 //	───── writes of all nodes ─────> checkpoint ───── appends of this node ─────> now
 //
-// A checkpoint is a number that the node raises at every health check, in each shard (the data of one
-// master). The node's latest appends cover the time since then, without any further write.
+// A checkpoint is a number that the node raises at every health check, in each shard (the data of
+// one master). The node's latest appends cover the time since then, without any further write.
 //
-// Each of these writes has a date: the result of dataTracker.highestID at the time of the write. A date
-// is a message ID, so that it can be compared with a recorded loss. A checkpoint's value is its date.
+// Each of these writes has a date: the result of dataTracker.highestID at the time of the write. A
+// date is a message ID, so that it can be compared with a recorded loss. A checkpoint's value is
+// its date.
 //
 // At each health check, the guard surveys the shards, and then takes three steps. For example:
 //
@@ -74,8 +75,8 @@ func (w *witness) forget() {
 // hasWatched reports whether this node has used the shard before.
 func (w *witness) hasWatched(s *shard) bool { return w.checkpoints[s.tag] != nil }
 
-// appendOverlap is a safety margin. An append that is dated at least this long before a checkpoint is
-// certain to have been executed before that checkpoint.
+// appendOverlap is a safety margin. An append that is dated at least this long before a checkpoint
+// is certain to have been executed before that checkpoint.
 const appendOverlap = int64(time.Minute / message.IDTick)
 
 // findMissing returns the date of the latest write that the server of s lacks, or 0. The argument

@@ -21,14 +21,15 @@ type seenAppend struct {
 	number int   // the position among all appends of this node, from 1
 }
 
-// recentAppends holds a node's latest appends. It is safe for concurrent use. It has a fixed number of
-// places, so a new append displaces an earlier one:
+// recentAppends holds a node's latest appends. It is safe for concurrent use. It has a fixed number
+// of places, so a new append displaces an earlier one:
 //
 //	Deployment     Places             A new append displaces
 //	one master     checkedAppends     the oldest append
 //	Redis Cluster  one for each slot  the previous append to its slot
 //
-// In a Redis Cluster, the working shards thus never displace the appends of a shard that has failed.
+// In a Redis Cluster, the working shards thus never displace the appends of a shard that has
+// failed.
 type recentAppends struct {
 	isCluster bool
 
@@ -65,8 +66,8 @@ func (r *recentAppends) addNew(key string, id, date int64) {
 }
 
 // addOriginal remembers the message that a duplicate has repeated, because the node may never have
-// learned that it was stored. That message may be old, so it displaces no later one. The caller must
-// hold r.mu.
+// learned that it was stored. That message may be old, so it displaces no later one. The caller
+// must hold r.mu.
 func (r *recentAppends) addOriginal(key string, id, date int64) {
 	r.count++
 	a := seenAppend{key, id, date, r.count}
@@ -82,7 +83,8 @@ func (r *recentAppends) placeOf(a seenAppend) int {
 	return a.number % checkedAppends
 }
 
-// latest returns up to checkedAppends appends to s that are newer than the given date, newest first.
+// latest returns up to checkedAppends appends to s that are newer than the given date, newest
+// first.
 func (r *recentAppends) latest(s *shard, after int64) []seenAppend {
 	r.mu.Lock()
 	all := slices.Clone(r.places)

@@ -2,8 +2,9 @@ package fossil
 
 import "github.com/centrifugal/fdelta"
 
-// A patch turns the base, the previous payload, into the target. A match is a part of the target that
-// the patch can copy from the base. It begins at the offset "at" in the target, and "from" in the base.
+// A patch turns the base, the previous payload, into the target. A match is a part of the target
+// that the patch can copy from the base. It begins at the offset "at" in the target, and "from" in
+// the base.
 //
 // For each byte of the target, package fdelta tries the blocks of the base that have the same hash,
 // up to 250 of them. A block has 16 bytes, and anybody can construct blocks with the same hash. So
@@ -83,7 +84,8 @@ func commonSuffix(a, b []byte) (n int) {
 	return n
 }
 
-// searchIn adds the matches of a piece of the target in a window of the base, and returns the longest.
+// searchIn adds the matches of a piece of the target in a window of the base, and returns the
+// longest.
 func (s *search) searchIn(piece, window span) (longest match) {
 	// Package fdelta returns only a patch, so the matches are read from its commands.
 	s.scratch = fdelta.AppendCreate(s.scratch[:0], s.base[window.start:window.end], s.target[piece.start:piece.end])

@@ -14,9 +14,9 @@ var ErrDisagree = errors.New("X-Forwarded-For and Forwarded do not name the same
 
 // Client returns the address of the client that sent a request with the headers h. The parameter
 // "peer" is the remote address of the connection. Each proxy appends the address from which it
-// received the request, so the client is the rightmost address that is not trusted. For example, with
-// the trusted proxies 10.0.0.1 and 10.0.0.2, the client is 203.0.113.7 here, and may have invented
-// the address before its own:
+// received the request, so the client is the rightmost address that is not trusted. For example,
+// with the trusted proxies 10.0.0.1 and 10.0.0.2, the client is 203.0.113.7 here, and may have
+// invented the address before its own:
 //
 //	X-Forwarded-For: 192.0.2.9, 203.0.113.7, 10.0.0.1     peer: 10.0.0.2
 //

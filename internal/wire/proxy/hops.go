@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// A hop is one entry in the list of addresses through which a request has come. Both of these headers
-// have the hops "203.0.113.7" and "10.0.0.1":
+// A hop is one entry in the list of addresses through which a request has come. Both of these
+// headers have the hops "203.0.113.7" and "10.0.0.1":
 //
 //	X-Forwarded-For: 203.0.113.7, 10.0.0.1
 //	Forwarded: for=203.0.113.7;proto=https, for="10.0.0.1"

@@ -32,9 +32,9 @@ func parseInline(out [][]byte, buf []byte, lim Limits) ([][]byte, int, error) {
 	}
 }
 
-// cutWord parses the first word of line like sdssplitargs in Redis. A word may end in a quoted part,
-// so ab"c d" is the word `abc d`. A word without quotes aliases line. The result ok is false if a
-// quote is not closed, or if the word continues after the closing quote.
+// cutWord parses the first word of line like sdssplitargs in Redis. A word may end in a quoted
+// part, so ab"c d" is the word `abc d`. A word without quotes aliases line. The result ok is false
+// if a quote is not closed, or if the word continues after the closing quote.
 func cutWord(line []byte) (word, rest []byte, ok bool) {
 	for at, c := range line {
 		switch c {

@@ -32,8 +32,8 @@ func ParseRequest(args [][]byte, buf []byte, lim Limits, inline bool) (out [][]b
 	return out, n, err
 }
 
-// parseArray parses an array of bulk strings, whose header lines are described in request_header.go.
-// For each header, it tries parseShortHeader first, and then the general parser.
+// parseArray parses an array of bulk strings, whose header lines are described in
+// request_header.go. For each header, it tries parseShortHeader first, and then the general parser.
 func parseArray(out [][]byte, buf []byte, lim Limits) (_ [][]byte, n int, err error) {
 	count, head := parseShortHeader(buf)
 	if head == 0 {

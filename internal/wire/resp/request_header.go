@@ -11,8 +11,8 @@ import (
 //	*2\r\n  $4\r\n  ECHO\r\n  $2\r\n  hi\r\n
 //	count   length            length
 //
-// Their parsers accept exactly what Redis accepts. For example, they take any byte after a CR for the
-// LF. The result n is the size of the line with its end.
+// Their parsers accept exactly what Redis accepts. For example, they take any byte after a CR for
+// the LF. The result n is the size of the line with its end.
 
 // These are the limits of Redis 7.0. They apply in addition to the configured Limits.
 const (

@@ -18,8 +18,8 @@ type header struct {
 	length     int // payload length in bytes
 	size       int // header length in bytes; 0 while the header is incomplete
 
-	// isCutOff means that the message exceeds Parser.MaxMessage, and that Parser.KeepStart is set. The
-	// field length then covers only the bytes up to that limit.
+	// isCutOff means that the message exceeds Parser.MaxMessage, and that Parser.KeepStart is set.
+	// The field length then covers only the bytes up to that limit.
 	isCutOff bool
 }
 
@@ -112,9 +112,9 @@ func (h *header) checkFragmentation(part *Assembly, length byte) error {
 	return nil
 }
 
-// parseLength returns the payload length of the frame in buf, and the offset after the length field.
-// That offset is 0 if the field is incomplete or invalid. A length must use the shortest form that
-// can hold it.
+// parseLength returns the payload length of the frame in buf, and the offset after the length
+// field. That offset is 0 if the field is incomplete or invalid. A length must use the shortest
+// form that can hold it.
 func parseLength(buf []byte) (length, end int, err error) {
 	switch short := buf[1] & lengthBits; short {
 	case length16:
