@@ -2,10 +2,15 @@ package link
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store/memory"
 	"gopush/internal/wire/resp"
 )
 
@@ -63,6 +68,11 @@ func TestAnswerToFollowDependsOnWhatHappenedMeanwhile(t *testing.T) {
 		{"a dropped member", true, func(f following) { f.drop("k") }, []string{"dropped"}, false},
 		{"a dropped key", false, func(f following) { f.drop("k") }, []string{"dropped"}, false},
 		{"an overflow", false, func(f following) { f.set.work.buffer.add(&message.Message{Payload: []byte("x")}, 0) }, []string{"dropped"}, false},
+		{"too many messages", false, func(f following) {
+			for range maxBuffered {
+				f.set.work.buffer.add(new(message.Message), 1<<30)
+			}
+		}, []string{"dropped"}, false},
 	} {
 		f := newFollowing()
 		f.set.work = new(setWork)
@@ -117,4 +127,87 @@ func TestEmptyKeyCannotBeFollowed(t *testing.T) {
 	if got, want := f.sentFrames(t), []string{"refused"}; !slices.Equal(got, want) {
 		t.Errorf("the peer gets %q, want %q", got, want)
 	}
+}
+
+// A worker may perform the commands of a link after that link has closed, and another one has
+// taken its index.
+func TestCommandsOfClosedLinkAreIgnored(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []opKind{opFollow, opUnfollow} {
+		f := newFollowing()
+		f.remove(f.link)
+		next := new(acceptedConn)
+		f.add(next)
+		f.set.members = []member{{link: uint32(next.index)}}
+		f.set.work = new(setWork)
+
+		f.perform(t.Context(), f.set, op{kind: kind, link: f.link})
+		if got := f.sentFrames(t); got != nil || !f.set.has(next) {
+			t.Errorf("operation %d: the peer gets %q, and the members are %v, want no change", kind, got, f.set.members)
+		}
+	}
+}
+
+func TestOperationBehindAQuickOneGoesToAWorker(t *testing.T) {
+	t.Parallel()
+	f := newFollowing()
+	ref := f.set.ref
+	f.schedule(f.set.target(), op{kind: opCount, link: f.link})
+	f.schedule(f.set.target(), op{kind: opFollow, link: f.link})
+	f.handOver(f.set)
+
+	f.jobs.close()
+	if got := f.jobs.take(); got != ref {
+		t.Errorf("a worker gets the set %d, want %d", got, ref)
+	}
+}
+
+// A channel may still post with the ref of a follower set that was released, or has been reused.
+func TestOnlyTheFollowedChannelPostsToASet(t *testing.T) {
+	t.Parallel()
+	hub, err := channel.Open(t.Context(), channel.Config{Store: memory.New(memory.Config{}), Instant: true, StoreTimeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := newFollowing()
+	id := hub.Attach(f.sink)
+	key, _, _, keyErr := hub.Subscribe(id, "k", 1)
+	other, _, _, otherErr := hub.Subscribe(id, "other", 1)
+	pattern, _, patternErr := hub.SubscribePattern(id, "k", 1)
+	if err := errors.Join(keyErr, otherErr, patternErr); err != nil {
+		t.Fatal(err)
+	}
+
+	f.set.work = new(setWork)
+	for _, row := range []struct {
+		name string
+		from *channel.Channel
+		ref  uint32
+		want int
+	}{
+		{"the key", key, f.set.ref, 1},
+		{"another key", other, f.set.ref, 0},
+		{"a pattern with the key's name", pattern, f.set.ref, 0},
+		{"a ref that is not in use", key, setsPerSlab, 0},
+	} {
+		f.beginFollow(f.set, f.link)
+		f.Post(row.from, row.ref, new(message.Message))
+		if got, _ := f.set.work.buffer.close(); len(got) != row.want {
+			t.Errorf("%s: %d messages are buffered, want %d", row.name, len(got), row.want)
+		}
+	}
+}
+
+func TestClosingFullJobQueueReleasesReaders(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		jobs := &newFollowing().jobs
+		jobs.queue = make([]uint32, maxJobs+1)
+		time.AfterFunc(time.Second, jobs.close)
+		started := time.Now()
+		jobs.waitForSpace()
+		if got := time.Since(started); got != time.Second {
+			t.Errorf("waitForSpace() returns after %v, want 1s", got)
+		}
+	})
 }

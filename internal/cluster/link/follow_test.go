@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/channel"
@@ -347,4 +348,17 @@ func TestFullQueueDropsFollowAndNotifiesPeer(t *testing.T) {
 	if !to.Up() {
 		t.Error("the link broke")
 	}
+}
+
+// A channel that posts with another ref than that of the follower set would deliver nothing.
+func TestFollowIsRefusedIfChannelHasAnotherRef(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		one, two, to := startMemoryPair(t, nil)
+		if _, _, _, err := two.keys.Subscribe(two.keys.linkSink, "k", 77); err != nil {
+			t.Fatal(err)
+		}
+		to.Follow("k", 0)
+		one.handler.waitEvent(t, `refused k: the channel of "k" has the name 77, not 1`)
+	})
 }

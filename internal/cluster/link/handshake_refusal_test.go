@@ -2,7 +2,10 @@ package link
 
 import (
 	"errors"
+	"net"
+	"strconv"
 	"testing"
+	"time"
 )
 
 // The texts are those that 0.13.0 sends and expects.
@@ -26,6 +29,38 @@ func TestRefusalCarriesTheStandingOfItsSender(t *testing.T) {
 			if !ok || got.peer != row.want {
 				t.Errorf("parseRefusal(%s %s) = %#v, want the standing %d", code, row.text, got, row.want)
 			}
+		}
+	}
+}
+
+func TestNumberOfRememberedRefusalsIsLimited(t *testing.T) {
+	t.Parallel()
+	ls := &Links{cfg: Config{Beat: time.Hour}}
+	ls.keptOut.nodes = map[string]KeptOutNode{}
+	ls.refusals.logged = map[refusedPeer]time.Time{}
+	for i := range maxRefused + 1 {
+		ls.recordKeptOut(strconv.Itoa(i), new(net.TCPAddr), "reason")
+		if got, want := ls.refusals.shouldLog(refusedPeer{host: strconv.Itoa(i)}, time.Now()), i < maxRefused; got != want {
+			t.Errorf("the refusal of host %d is logged: %t, want %t", i, got, want)
+		}
+	}
+	if got := len(ls.keptOut.nodes); got != maxKeptOut {
+		t.Errorf("%d nodes are remembered, want %d", got, maxKeptOut)
+	}
+}
+
+func TestOnlyALaterLinkOfTheSameNodeExcusesARefusal(t *testing.T) {
+	t.Parallel()
+	refused := time.Now()
+	for _, row := range []struct {
+		from  string
+		after time.Duration
+		want  bool
+	}{{"n2", time.Second, true}, {"n2", -time.Second, false}, {"n3", time.Second, false}} {
+		a := &acceptedConn{peer: Hello{Name: row.from}, upSince: refused.Add(row.after)}
+		ls := &Links{accepted: map[*acceptedConn]struct{}{a: {}}}
+		if got := ls.awaitLinkFrom(t.Context(), "n2", refused); got != row.want {
+			t.Errorf("with a link from %s after %v, awaitLinkFrom(n2) = %t, want %t", row.from, row.after, got, row.want)
 		}
 	}
 }

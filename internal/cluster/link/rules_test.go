@@ -3,7 +3,13 @@ package link
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"gopush/internal/message"
 	"gopush/internal/wire/resp"
@@ -31,6 +37,8 @@ func TestResultsMustContinueTheirCall(t *testing.T) {
 		{"an incomplete result", "1 0 7 1 0 8", errMalformed, 0},
 		{"an invalid call number", "x 0 7 1 0", errMalformed, 0},
 		{"an invalid ID", "1 0 x 1 0", errMalformed, 0},
+		{"an empty ID", "1 0  1 0", errMalformed, 0},
+		{"an invalid number of subscribers", "1 0 7 1 x", errMalformed, 0},
 	} {
 		d := newUnconnected(Config{})
 		var results []message.Result
@@ -40,7 +48,7 @@ func TestResultsMustContinueTheirCall(t *testing.T) {
 		d.calls.remove(d.calls.at(0))
 		d.calls.remove(d.calls.at(2))
 
-		if err := d.handleResults(bytes.Fields([]byte(row.frame))); !errors.Is(err, row.wantErr) {
+		if err := d.handleResults(bytes.Split([]byte(row.frame), []byte(" "))); !errors.Is(err, row.wantErr) {
 			t.Errorf("%s: handleResults() = %v, want %v", row.name, err, row.wantErr)
 		}
 		if len(results) != row.wantResults {
@@ -143,6 +151,40 @@ func TestClosedLinkHasNoCapacity(t *testing.T) {
 	if err := d.checkCapacity(1); !errors.Is(err, message.ErrUnreachable) {
 		t.Errorf("checkCapacity() = %v, want %v", err, message.ErrUnreachable)
 	}
+	if _, _, err := d.startRequest("STATS", nil); !errors.Is(err, message.ErrUnreachable) {
+		t.Errorf("startRequest() = %v, want %v", err, message.ErrUnreachable)
+	}
+}
+
+// A command that is dropped silently would leave the peer with a wrong state.
+func TestCommandThatFindsTheQueueFullEndsTheLink(t *testing.T) {
+	t.Parallel()
+	for name, send := range map[string]func(*dialledConn){
+		"a notification": func(d *dialledConn) { d.send("UNFOLLOW", []string{"k"}) },
+		"a count":        func(d *dialledConn) { d.sendCount("COUNT", "k", 1) },
+		"a request":      func(d *dialledConn) { _, _, _ = d.startRequest("STATS", nil) },
+	} {
+		d := newUnconnected(Config{MaxQueueBytes: 100})
+		d.in.conn, _ = net.Pipe()
+		d.queue.size = 301
+
+		send(d)
+		if err := d.setCloseReason(errPeerClosed); breakReason(err) != QueueFull || d.queue.size != 301 {
+			t.Errorf("%s: the link ends with %v and %d queued bytes, want %v and 301", name, err, d.queue.size, errQueueFull)
+		}
+	}
+}
+
+func TestMalformedFramesDoNotReachTheHandler(t *testing.T) {
+	t.Parallel()
+	for _, frame := range []string{
+		"message k 1 0 0 0 0", "message k x 0 0 0 0 p", "pmessage * k 1 0 0 0 0", "receipts 0",
+		"followed k", "followed k x", "refused k", "answer 1", "failed 1", `hello {"name":"n2","weight":"x"}`,
+	} {
+		if err := newUnconnected(Config{}).handleFrame(bytes.Fields([]byte(frame))); !errors.Is(err, errMalformed) {
+			t.Errorf("handleFrame(%s) = %v, want %v", frame, err, errMalformed)
+		}
+	}
 }
 
 type flushIgnorer struct{ Handler }
@@ -187,6 +229,23 @@ func TestStoresAreComparedOnlyIfBothAreKnown(t *testing.T) {
 	}
 }
 
+func TestDifferentStoresNameTheirSetting(t *testing.T) {
+	t.Parallel()
+	for isPostgres, want := range map[bool]string{false: "redis.address", true: "postgres.url"} {
+		err := CompareSettings(Hello{Store: "a", Postgres: isPostgres}, Hello{Store: "b", Postgres: isPostgres})
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("CompareSettings() = %v, want it to name %s", err, want)
+		}
+	}
+}
+
+func TestHelloMustHaveTheNameOfTheHandshake(t *testing.T) {
+	t.Parallel()
+	if _, err := parseHello([]byte(`{"name":"n3"}`), "n2"); !errors.Is(err, errHandshake) {
+		t.Errorf("parseHello() = %v, want %v", err, errHandshake)
+	}
+}
+
 func TestEachMissedBeatIsCountedOnce(t *testing.T) {
 	t.Parallel()
 	for timeouts, want := range map[int]bool{0: false, 1: false, checksPerBeat: true, checksPerBeat + 1: false} {
@@ -203,4 +262,56 @@ func TestWriteHasAtLeastOneChunk(t *testing.T) {
 	if n, _ := nextWrite(batch); n != 1 {
 		t.Errorf("nextWrite() = %d chunks, want 1", n)
 	}
+}
+
+func TestQueueKeepsNoMemoryOfABurst(t *testing.T) {
+	t.Parallel()
+	q := &newUnconnected(Config{}).queue
+	for range maxSpareChunks + 1 {
+		q.addLarge([]byte("x"))
+	}
+	q.commit(append(q.reserve(1), make([]byte, chunkBytes+1)...))
+
+	taken := q.take(nil, nil, nil)
+	if taken[len(taken)-1].pooled {
+		t.Error("a buffer that has outgrown its chunk returns to the pool")
+	}
+	if got := cap(q.full); got > maxSpareChunks {
+		t.Errorf("the empty queue has room for %d chunks, want at most %d", got, maxSpareChunks)
+	}
+}
+
+func TestSecretThatWorkedLastIsTriedFirst(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct{ current, old, worked, want string }{
+		{"new", "old", "new", `["new" "old"]`},
+		{"new", "old", "old", `["old" "new"]`},
+		{"new", "", "old", `["new"]`},
+		{"", "", "old", `[""]`}, // The peer's refusal then explains the problem.
+	} {
+		var s secrets
+		s.set([]byte(row.current), []byte(row.old))
+		s.remember("n2", []byte(row.worked))
+		if got := fmt.Sprintf("%q", s.candidates("n2")); got != row.want {
+			t.Errorf("%+v: candidates() = %s", row, got)
+		}
+	}
+}
+
+func TestEachRequestForAProofGetsItsFullTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := newUnconnected(Config{Beat: time.Second})
+		conn, peer := net.Pipe()
+		d.in.conn = conn
+		d.beginRenewal()
+		time.Sleep(time.Second)
+
+		d.beginRenewal()
+		started := time.Now()
+		io.Copy(io.Discard, peer)
+		if got, want := time.Since(started), maxMissedBeats*time.Second; got != want {
+			t.Errorf("the link is closed %v after the second request, want %v", got, want)
+		}
+	})
 }

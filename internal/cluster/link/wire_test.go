@@ -5,12 +5,14 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/cluster/link"
@@ -108,6 +110,7 @@ func TestRepliesToCommands(t *testing.T) {
 		{"subscribed", "SUBSCRIBED a * 0", []string{"answer a 0"}},
 		{"commands of a client", "FEED 3 known x", []string{"answer 3 0 1"}},
 		{"commands without an answer", "BEAT; LOOK k; REVOKED k; REVOKED k 1; HELLO {\"name\":\"n9\"}; STATS 1", []string{"answer 1 .*"}},
+		{"a proof that was not requested", "RENEWED x; STATS 1", []string{"answer 1 .*"}},
 
 		{"an unknown command", "SHOUT k", []string{"bye malformed: SHOUT of 1 words"}},
 		{"no payload", "PUSH k", []string{"bye malformed: PUSH"}},
@@ -121,6 +124,24 @@ func TestRepliesToCommands(t *testing.T) {
 		{"another one's hello", `HELLO {"name":"n1"}`, []string{"bye malformed: HELLO of 1 words"}},
 		{"too many commands of a client", "FEED 3 known " + strings.Repeat("x", link.MaxFeed+1), []string{"bye malformed: FEED of 3 words"}},
 		{"an invalid limit", "SUBSCRIBED 1 * x", []string{"bye malformed: SUBSCRIBED of 3 words"}},
+		{"an empty number", "PUSH k p _", []string{"bye malformed: PUSH"}},
+		{"a fraction", "PUSH k p 1.5", []string{"bye malformed: PUSH"}},
+		{"two IDs", "FOLLOW k 1 2", []string{"bye malformed: FOLLOW of 3 words"}},
+		{"an invalid hello", `HELLO {"name":"n9","weight":"x"}`, []string{"bye malformed: HELLO of 1 words"}},
+		{"no meta data", "META", []string{"bye malformed: meta of 0 words"}},
+		{"no time to wake", "WAKE", []string{"bye malformed: WAKE of 0 words"}},
+		{"an invalid time to wake", "WAKE 1h", []string{"bye malformed: WAKE"}},
+		{"no priority", "PRIORITY", []string{"bye malformed: PRIORITY of 0 words"}},
+		{"an invalid priority", "PRIORITY high", []string{"bye malformed: PRIORITY"}},
+		{"a priority below low", "PRIORITY -3", []string{"bye malformed: PRIORITY"}},
+		{"a priority above high", "PRIORITY 2", []string{"bye malformed: PRIORITY"}},
+		{"no key to kick", "KICK 1", []string{"bye malformed: KICK of 1 words"}},
+		{"no request ID", "SUBSCRIBERS", []string{"bye malformed: SUBSCRIBERS of 0 words"}},
+		{"no limit", "SUBSCRIBED 1 *", []string{"bye malformed: SUBSCRIBED of 2 words"}},
+		{"no commands of a client", "FEED 1 known", []string{"bye malformed: FEED of 2 words"}},
+		{"no query", "INQUIRE 1 topic", []string{"bye malformed: INQUIRE of 2 words"}},
+		{"an argument for REACH", "REACH 1 x", []string{"bye malformed: REACH of 2 words"}},
+		{"an argument for STATS", "STATS 1 x", []string{"bye malformed: STATS of 2 words"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -145,6 +166,59 @@ func TestRepliesToCommands(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOversizedCallEndsLink(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &rawPeer{Conn: startWithoutListener(t, "n1", func(cfg *link.Config) { cfg.MaxQueueBytes = 1000 }).pipe()}
+		s.dialHandshake(t)
+		s.send("PUSH", "k", strings.Repeat("p", 2000), "0", "0", "0", "1")
+		if got, want := s.nextFrame(t), "bye malformed: a call of"; !strings.HasPrefix(got, want) {
+			t.Errorf("received %q, want %q", got, want)
+		}
+	})
+}
+
+func TestEncodingOfPushOptions(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		one, s := linkToRawPeer(t)
+		for want, push := range map[string]message.Push{
+			"PRIORITY 1":               {Key: "k", Priority: message.High},
+			"PUSH k  0 0 0 0  7":       {Key: "k", IDs: message.IDRange{First: 7}},
+			"PUSH k  0 0 0 0  0 0 0 7": {Key: "k", Trim: message.Trim{MinID: 7}},
+		} {
+			one.links.To("n2").Publish([]message.Push{push}, func([]message.Result) {})
+			command := s.readCommand(t)
+			if got := strings.Join(command, " "); got != want {
+				t.Errorf("the push %+v begins with %q, want %q", push, got, want)
+			}
+			for command[0] != "PUSH" {
+				command = s.readCommand(t)
+			}
+		}
+	})
+}
+
+func TestIncompleteAnswerIsAnError(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		one, s := linkToRawPeer(t)
+		go func() {
+			s.sendPush("answer", s.readCommand(t)[1], "0", "5")
+			s.sendPush("answer", s.readCommand(t)[1], "1", "the first part")
+			s.Close()
+		}()
+
+		to := one.links.To("n2")
+		if got, err := to.Subscribers(t.Context(), []string{"k", "l"}); err == nil {
+			t.Errorf("Subscribers() of two keys = %v, want an error", got)
+		}
+		if got, err := to.AskReachable(t.Context()); !errors.Is(err, message.ErrUnreachable) {
+			t.Errorf("AskReachable() = %q, %v, want %v", got, err, message.ErrUnreachable)
+		}
+	})
 }
 
 // The dialling end rejects a peer that cannot prove the secret, whatever that peer sends.
