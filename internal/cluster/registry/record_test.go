@@ -63,6 +63,15 @@ func TestDecodeRejectsInvalidRecords(t *testing.T) {
 	}
 }
 
+func TestInvalidRecordHasNoID(t *testing.T) {
+	t.Parallel()
+	for _, data := range []string{`{"id":"x"`, `{"id":7}`, `{"id":"x","id":7}`} {
+		if got := registry.DecodeID([]byte(data)); got != "" {
+			t.Errorf("DecodeID(%s) = %q, want none", data, got)
+		}
+	}
+}
+
 func TestMissingAddressIsNamedAsTheCause(t *testing.T) {
 	t.Parallel()
 	_, err := registry.Decode("n", []byte(`{}`))

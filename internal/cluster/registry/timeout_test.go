@@ -29,3 +29,12 @@ func TestGrantedTimeoutReplacesRequested(t *testing.T) {
 		t.Errorf("logged:\n%s\nwant one warning with both", text)
 	}
 }
+
+func TestRequestedTimeoutIsGrantedWithoutWarning(t *testing.T) {
+	t.Parallel()
+	var log bytes.Buffer
+	registry.NewTimeout(time.Second, slog.New(slog.NewTextHandler(&log, nil))).SetGranted(time.Second)
+	if !strings.Contains(log.String(), "level=INFO") {
+		t.Errorf("logged %q, want the level INFO", log.String())
+	}
+}
