@@ -305,3 +305,15 @@ func manyNodes(count int) (nodes []ring.Node) {
 	}
 	return nodes
 }
+
+func TestAllOfALongKeyDecidesItsOwner(t *testing.T) {
+	t.Parallel()
+	r := ring.New([]ring.Node{{"node1", 1}, {"node2", 1}})
+	owners := map[string]bool{}
+	for i := range 20 {
+		owners[r.Owner(fmt.Sprint(strings.Repeat("x", 255), i))] = true
+	}
+	if len(owners) != 2 {
+		t.Errorf("keys that differ after 255 bytes have the owners %v, want both nodes", owners)
+	}
+}
