@@ -2,6 +2,7 @@ package static_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -107,6 +108,27 @@ func TestNodeCombinesAnnouncedAndListedFields(t *testing.T) {
 	r.MarkAlive(cluster.Node{Name: "a"})
 	if got := (<-reports)[0].Weight; got != 3 {
 		t.Errorf("a node that announces no weight has %d, want 3, as in the list", got)
+	}
+}
+
+func TestExcessiveWeightIsReplacedByListedOne(t *testing.T) {
+	t.Parallel()
+	r, reports := open(t, "static:a=h:1*3,b=h:2", cluster.Node{Name: "b"})
+	<-reports
+	r.MarkAlive(cluster.Node{Name: "a", Weight: registry.MaxWeight + 1})
+	if got := (<-reports)[0].Weight; got != 3 {
+		t.Errorf("the node has the weight %d, want 3, as in the list", got)
+	}
+}
+
+func TestNameConflictReportsTheOtherProcess(t *testing.T) {
+	t.Parallel()
+	r, reports := open(t, "static:a=h:1", cluster.Node{Name: "a"})
+	<-reports
+	_ = r.SetNameConflict(errors.New("conflict"))
+	_ = r.Join(t.Context())
+	if got, want := names(<-reports), []string{"a"}; !slices.Equal(got, want) {
+		t.Errorf("reported %q, want %q", got, want)
 	}
 }
 
