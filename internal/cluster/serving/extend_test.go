@@ -22,7 +22,7 @@ func TestOnlyAHeldLeaseIsExtended(t *testing.T) {
 
 		time.Sleep(time.Second)
 		l.term.extend(int64(time.Minute))
-		if l.IsHeld() {
+		if l.IsHeld() || l.IsHeldSince(time.Now()) {
 			t.Error("a lease that had ended is held again")
 		}
 	})

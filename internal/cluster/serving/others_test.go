@@ -2,6 +2,7 @@ package serving
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -148,5 +149,40 @@ func TestWatchlistReportsEachWriteOnce(t *testing.T) {
 			t.Errorf("%s: update() = %v, want %d records", step.name, written, step.want)
 		}
 		lastRead = time.Now()
+	}
+}
+
+func TestProcessWithoutStoreJudgesNoOtherProcess(t *testing.T) {
+	t.Parallel()
+	l := New(Config{Timeout: time.Minute})
+	l.others.update(map[string]record{"a": {Timeout: time.Minute}}, time.Time{})
+	l.storeErr.Store(new(errNoAnswer))
+
+	if got := l.Active(); got != nil {
+		t.Errorf("Active() = %v, want none", got)
+	}
+	if got, _ := l.Answer(t.Context(), "unknown"); !slices.Equal(got, []string{"1m0s"}) {
+		t.Errorf("Answer() about an unknown record = %q, want a whole timeout", got)
+	}
+}
+
+func TestProcessWithTwoRecordsIsListedOnce(t *testing.T) {
+	t.Parallel()
+	w := &New(Config{}).others
+	r := record{Process: cluster.Process{Instance: "a"}}
+	w.update(map[string]record{"first": r, "second": r}, time.Time{})
+	if got := w.all(); len(got) != 1 {
+		t.Errorf("all() = %v, want one process", got)
+	}
+}
+
+func TestRecordThatIsWrittenAfterItsEndHasNotEnded(t *testing.T) {
+	t.Parallel()
+	w := &New(Config{}).others
+	w.end("a", record{Counter: 5})
+	for counter, want := range map[uint64]bool{4: true, 5: true, 6: false} {
+		if got := w.hasEnded("a", record{Counter: counter}); got != want {
+			t.Errorf("with the counter %d, hasEnded() = %t, want %t", counter, got, want)
+		}
 	}
 }

@@ -1,6 +1,14 @@
 package serving
 
-import "testing"
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/cluster"
+	"gopush/internal/store"
+)
 
 func TestProcessHasNoticedAfterItsSecondWrite(t *testing.T) {
 	t.Parallel()
@@ -23,5 +31,36 @@ func TestProcessHasNoticedAfterItsSecondWrite(t *testing.T) {
 		if got := noticed.isComplete(); got != row.want {
 			t.Errorf("%s: isComplete() = %t, want %t", row.name, got, row.want)
 		}
+	}
+}
+
+func TestSearchForRunningProcessEndsWithItsContext(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := &slowStore{list: []store.Lease{record{Process: cluster.Process{Name: "a"}}.lease(idPrefix + "a")}}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		New(Config{Store: s, Timeout: time.Minute}).FindRunning(ctx)
+		if s.reads != 1 {
+			t.Errorf("there were %d reads, want 1", s.reads)
+		}
+	})
+}
+
+func TestWaitForNoticeEndsWithItsContextOrAfterOneLease(t *testing.T) {
+	t.Parallel()
+	for limit, want := range map[time.Duration]time.Duration{time.Second: time.Second, time.Minute: MinTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			l := New(Config{})
+			l.others.overlap.notePredecessor()
+			l.storeErr.Store(new(errNoAnswer))
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+
+			began := time.Now()
+			if got := l.AwaitNotice(ctx); got || time.Since(began) != want {
+				t.Errorf("AwaitNotice() = %t after %v, want false after %v", got, time.Since(began), want)
+			}
+		})
 	}
 }
