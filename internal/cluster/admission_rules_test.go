@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/cluster/link"
+	"gopush/internal/message"
 )
 
 // unusedList is a StaticRegistry whose methods are never called.
@@ -192,4 +193,90 @@ func TestRulingOnJoiningNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOwnerThatRefusesDoesNotAdmit(t *testing.T) {
+	t.Parallel()
+	for peer, want := range map[string]bool{"owner": true, "wrong-owner": false} {
+		among(t, peer, func(t *testing.T, s *surroundings) {
+			if got := s.isAcceptedByOwner(); got != want {
+				t.Errorf("next to %s, isAcceptedByOwner() = %t, want %t", peer, got, want)
+			}
+		})
+	}
+}
+
+// unreachableAddresses is a StoreRegistry that finds fault with the registered addresses.
+type unreachableAddresses struct{ StoreRegistry }
+
+func (unreachableAddresses) Healthy() error        { return nil }
+func (unreachableAddresses) CheckAddresses() error { return ErrNotReached }
+
+func TestNodeWithUnreachableAddressesIsRejected(t *testing.T) {
+	t.Parallel()
+	among(t, "owner", func(t *testing.T, s *surroundings) {
+		s.topology.registry = unreachableAddresses{}
+		if got, want := s.askForAdmission(t.Context(), 0, allNodes), (ruling{reject, ErrNotReached}); got != want {
+			t.Errorf("the ruling is %v, want %v", got, want)
+		}
+	})
+}
+
+func TestJoinReturnsTheErrorOfTheRegistry(t *testing.T) {
+	t.Parallel()
+	for _, hasReported := range []bool{false, true} {
+		among(t, "", func(t *testing.T, s *surroundings) {
+			if hasReported {
+				close(s.firstReport)
+			} else {
+				s.registry.err = errLost
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			if err := s.Join(ctx); !errors.Is(err, errLost) {
+				t.Errorf("the registry has reported: %t; Join() = %v, want %v", hasReported, err, errLost)
+			}
+		})
+	}
+}
+
+// Nodes that cannot reach each other must not register at the same time again.
+func TestUnreachedNodeWithdrawsForARandomTime(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		s.notAdmitted.Store(ErrNotReached)
+		pauses := map[time.Duration]bool{}
+		for range 3 {
+			began := time.Now()
+			_ = s.withdraw(t.Context())
+			pauses[time.Since(began)] = true
+		}
+		if len(pauses) == 1 {
+			t.Errorf("the pauses are %v, want different ones", pauses)
+		}
+	})
+}
+
+func TestGivingUpDoesNotWaitForUnreachableRegistry(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		s.registry.err = errLost
+		began := time.Now()
+		s.leaveRegistry(t.Context())
+		if got := time.Since(began); got != 0 {
+			t.Errorf("leaveRegistry() takes %v, want no time", got)
+		}
+	})
+}
+
+func TestLeavingNodeIsNeededWhileItOwesResults(t *testing.T) {
+	t.Parallel()
+	among(t, "owner idle", func(t *testing.T, s *surroundings) {
+		s.links.To("owner").Publish([]message.Push{{Key: "k"}}, func([]message.Result) {})
+		for leaver, want := range map[string]bool{"owner": true, "idle": false, "unknown": false} {
+			if answer, _ := s.answerForwarding(t.Context(), leaver); (len(answer) > 0) != want {
+				t.Errorf("the answer to %s is %q, want yes: %t", leaver, answer, want)
+			}
+		}
+	})
 }

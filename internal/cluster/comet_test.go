@@ -174,3 +174,26 @@ func TestPushWaitsUntilNodeIsInRing(t *testing.T) {
 		}
 	})
 }
+
+// The clients reconnect immediately, and most of them to the same process.
+func TestSubscribersMoveToCometProcessInBatches(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := new(fakeRegistry)
+		n := b.start(t, sharedStore{memory.New(memory.Config{})}, "n1", nil)
+		for i := range 700 {
+			n.subscribe(t, fmt.Sprint("key", i))
+		}
+		comet := cometNode("comet1")
+		comet.Weight = 9
+		b.register(comet)
+		waitFor(t, "n1 knows both nodes", func() bool { return len(n.Nodes()) == 2 })
+		synctest.Wait()
+
+		n.sink.mu.Lock()
+		defer n.sink.mu.Unlock()
+		if got := len(n.sink.closed); got != 500 {
+			t.Errorf("%d subscribers are closed before the first pause, want 500", got)
+		}
+	})
+}

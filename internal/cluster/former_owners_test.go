@@ -68,3 +68,27 @@ func TestWhenFormerOwnerMayHaveUnreportedMessages(t *testing.T) {
 		})
 	}
 }
+
+func TestWhenAnotherFullComparisonIsDue(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, peer      string
+		registry, lease error
+		want            bool
+	}{
+		{name: "without the registry", peer: "owner", registry: errLost},
+		{name: "without the registry and a link", peer: "mute", registry: errLost, want: true},
+		{name: "without the lease", peer: "owner", lease: errLost, want: true},
+	} {
+		among(t, row.peer, func(t *testing.T, s *surroundings) {
+			s.registry.err = row.registry
+			s.processes.err = row.lease
+			s.processes.writers = []Process{{Name: row.peer}}
+
+			s.unlinked.makePass(t.Context(), openHub(t))
+			if got := s.unlinked.isFullComparisonDue; got != row.want {
+				t.Errorf("%s: a comparison is due after the pass: %t, want %t", row.name, got, row.want)
+			}
+		})
+	}
+}

@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
+	"log/slog"
 	"net"
 	"strings"
 	"sync"
@@ -13,6 +15,8 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/cluster/link"
+	"gopush/internal/message"
+	"gopush/internal/store/memory"
 )
 
 var errLost = errors.New("lost")
@@ -32,7 +36,15 @@ type stubRegistry struct {
 	err error
 }
 
-func (r *stubRegistry) Healthy() error { return r.err }
+func (r *stubRegistry) Healthy() error             { return r.err }
+func (r *stubRegistry) Join(context.Context) error { return errLost }
+
+func (r *stubRegistry) Leave(ctx context.Context) error {
+	if r.err != nil {
+		<-ctx.Done()
+	}
+	return r.err
+}
 
 type stubProcesses struct {
 	Processes
@@ -41,10 +53,12 @@ type stubProcesses struct {
 }
 
 func (p *stubProcesses) Err() error                      { return p.err }
+func (p *stubProcesses) IsHeldSince(time.Time) bool      { return p.err == nil }
 func (p *stubProcesses) Active() []Process               { return p.writers }
 func (p *stubProcesses) ActiveSince(time.Time) []Process { return p.writers }
 
 // idlePeer ignores the events of its links, and says that every node is reachable and was dropped.
+// It answers no pushes.
 type idlePeer struct {
 	link.Keys
 	link.Handler
@@ -56,8 +70,13 @@ func (idlePeer) ReadStored([]string)                              {}
 func (idlePeer) Missed(string, int)                               {}
 func (idlePeer) CheckReachable(context.Context, link.Hello) error { return nil }
 func (idlePeer) Attach(channel.Sink) channel.SinkID               { return 0 }
+func (idlePeer) IsFull() bool                                     { return false }
 
 func (idlePeer) Inquire(context.Context, string, string) ([]string, error) { return answerYesIf(true) }
+
+func (idlePeer) Start(channel.SinkID, []message.Push, func([]message.Result)) ([]message.Result, channel.SinkSet) {
+	return nil, 0
+}
 
 type (
 	idleKeys    struct{ idlePeer }
@@ -79,6 +98,8 @@ func (idleHandler) Flush()             {}
 //	wrong-owner    owns keys, and has another secret
 //	wrong-starting owns no keys, and has another secret
 //	wrong-excluded is kept out of the cluster, and has another secret
+//	untrusted      rejects this node's certificate
+//	expired        is like untrusted, because a certificate has expired
 //
 // The peers unlisted-owner and unlisted-starting cannot be dialled. They dial this node, which
 // refuses them because they are not in its list. A peer with any other name is like "owner".
@@ -146,6 +167,12 @@ func (s *surroundings) dial(_ context.Context, addr string) (net.Conn, error) {
 	if addr == "mute" || onlyDials(addr) {
 		return nil, errLost
 	}
+	switch addr {
+	case "untrusted":
+		return alertingConn{alert: errLost}, nil
+	case "expired":
+		return alertingConn{alert: x509.CertificateInvalidError{Reason: x509.Expired}}, nil
+	}
 	links, ok := s.hosts.Load(addr)
 	if !ok {
 		return nil, syscall.ECONNREFUSED
@@ -154,6 +181,39 @@ func (s *surroundings) dial(_ context.Context, addr string) (net.Conn, error) {
 	links.(*link.Links).Accept(server, nil)
 	return client, nil
 }
+
+// alertingConn fails like a TLS connection whose peer has sent an alert.
+type alertingConn struct {
+	net.Conn
+	alert error
+}
+
+func (alertingConn) SetDeadline(time.Time) error { return nil }
+func (alertingConn) Close() error                { return nil }
+
+func (c alertingConn) Write([]byte) (int, error) {
+	return 0, &net.OpError{Op: "remote error", Err: c.alert}
+}
+
+// captureLog returns what the node logs from now on.
+func (s *surroundings) captureLog() *strings.Builder {
+	log := new(strings.Builder)
+	s.log = slog.New(slog.NewTextHandler(log, nil))
+	return log
+}
+
+// openHub returns a hub with a store in memory, which does not run.
+func openHub(t *testing.T) *channel.Hub {
+	t.Helper()
+	hub, err := channel.Open(t.Context(), channel.Config{Store: memory.New(memory.Config{}), StoreTimeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return hub
+}
+
+// viewOf returns a view with the given nodes and no links.
+func viewOf(nodes ...Node) *view { return newView(nodes, nodes, nil, new(link.Links)) }
 
 func isUnlisted(name string) bool { return strings.HasPrefix(name, "unlisted") }
 

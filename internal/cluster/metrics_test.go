@@ -39,3 +39,10 @@ func TestLagIsLargestRecentDelay(t *testing.T) {
 		check(0)
 	})
 }
+
+func TestNodeWithoutRingOwnsNoShare(t *testing.T) {
+	t.Parallel()
+	if got := newTopology(nil, nil, nil).ownedShare(); got != 0 {
+		t.Errorf("ownedShare() = %v, want 0", got)
+	}
+}

@@ -63,3 +63,16 @@ func TestNotificationIsSentOnlyWhenItMayBeMissing(t *testing.T) {
 		})
 	}
 }
+
+func TestNotificationIsForgottenIfTheKeyReturns(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		s.view.Store(viewOf(Node{Name: "self", Weight: 1, Self: true}))
+		w := &s.nonOwnerWrites
+		w.keys["k"] = notification{"former", time.Now()}
+		w.expire(time.Now().Add(time.Minute))
+		if len(w.keys) > 0 {
+			t.Errorf("the notifications are %v, want none", w.keys)
+		}
+	})
+}

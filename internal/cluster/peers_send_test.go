@@ -54,3 +54,12 @@ func TestWhichProcessesARequestMisses(t *testing.T) {
 		})
 	}
 }
+
+func TestListedProcessThatHasDialledIsTriedOnce(t *testing.T) {
+	t.Parallel()
+	among(t, "dialling", func(t *testing.T, s *surroundings) {
+		if got := s.Peers().unlinked([]Process{{Instance: "dialling"}}, nil); len(got) != 1 {
+			t.Errorf("unlinked() = %v, want one process", got)
+		}
+	})
+}

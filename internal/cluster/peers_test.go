@@ -26,3 +26,15 @@ func TestAskReachesTheNamedNodeOrAll(t *testing.T) {
 		}
 	})
 }
+
+func TestCometsAndNamesakesAreNoPeers(t *testing.T) {
+	t.Parallel()
+	among(t, "namesake owner", func(t *testing.T, s *surroundings) {
+		s.name = "namesake"
+		s.view.Store(viewOf(Node{Name: "comet", Legacy: true}, Node{Name: "namesake"}, Node{Name: "owner"}))
+		want := []string{"owner"}
+		if members, others := s.Peers().Members(), s.Peers().Others(); !slices.Equal(members, want) || !slices.Equal(others, want) {
+			t.Errorf("Members() = %q, Others() = %q, want %q", members, others, want)
+		}
+	})
+}

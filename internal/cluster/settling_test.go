@@ -1,6 +1,11 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+	"time"
+
+	"gopush/internal/message"
+)
 
 func TestNodeSettlesWhenReachableOwnersSend(t *testing.T) {
 	t.Parallel()
@@ -19,5 +24,28 @@ func TestNodeSettlesWhenReachableOwnersSend(t *testing.T) {
 				t.Errorf("with the relay %+v, isSettled() = %t, want %t", row.relay, got, row.want)
 			}
 		})
+	}
+}
+
+func TestWaitForSettlingIsLimited(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		k := &Keys{topology: s.topology, relays: newRelays(s.localNode, nil, &s.view)}
+		defer s.HoldView()()
+		began := time.Now()
+		k.awaitSettled(t.Context(), s.view.Load())
+		if got, want := time.Since(began), s.beat/2; got != want {
+			t.Errorf("while keys are being moved, the wait takes %v, want %v", got, want)
+		}
+	})
+}
+
+func TestOnlyMovedKeysWaitForSettling(t *testing.T) {
+	t.Parallel()
+	p := newBatch(new(view), "n2", message.Push{Key: "k"})
+	for owner, want := range map[string]bool{"n2": false, "n3": true} {
+		if got := p.hasMovedUnstored(viewOf(Node{Name: owner, Weight: 1})); got != want {
+			t.Errorf("with the new owner %s, hasMovedUnstored() = %t, want %t", owner, got, want)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -99,4 +100,31 @@ func TestTakeoverBeginsOnlyAfterACertainCrash(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestNodeWithoutLinkIsNeitherTakenOverNorDefended(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		s.view.Store(viewOf(Node{Name: "new", Weight: 1}))
+		s.takeovers.checkPeers(t.Context())
+		if got := s.takeovers.crashedNames(); got != nil {
+			t.Errorf("the keys of %q are taken over, want none", got)
+		}
+		if answer, _ := s.takeovers.answerEnded(t.Context(), "new"); len(answer) == 0 {
+			t.Error("the node contradicts a takeover by another node")
+		}
+	})
+}
+
+func TestTakeoverNeedsAnAnswerFromAllButTheSuspect(t *testing.T) {
+	t.Parallel()
+	among(t, "owner", func(t *testing.T, s *surroundings) {
+		ended, cancel := context.WithCancel(t.Context())
+		cancel()
+		for suspect, want := range map[string]bool{"owner": true, "other": false} {
+			if got := s.takeovers.othersAgree(ended, suspect); got != want {
+				t.Errorf("without an answer from owner, othersAgree(%s) = %t, want %t", suspect, got, want)
+			}
+		}
+	})
 }

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/cluster/link"
 )
 
 func TestNewViewWaitsOnlyForLinksThatMayComeUp(t *testing.T) {
@@ -43,6 +46,34 @@ func TestWhichNodesAreDialled(t *testing.T) {
 		for name, want := range map[string]bool{"new": true, "owner": true, "mute": false, "self": false, "comet": false} {
 			if got := s.links.To(name) != nil; got != want {
 				t.Errorf("%s is dialled: %t, want %t", name, got, want)
+			}
+		}
+	})
+}
+
+func TestOnlyAnUnexpectedEndOfALinkIsAWarning(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		h := &linkHandler{Cluster: s.Cluster, relays: newRelays(s.localNode, nil, &s.view)}
+		for err, want := range map[error]string{link.ErrRemoved: "level=INFO", errLost: "level=WARN"} {
+			log := s.captureLog()
+			h.Down("n2", err)
+			if !strings.Contains(log.String(), want) {
+				t.Errorf("the log has %q, want %s", log, want)
+			}
+		}
+	})
+}
+
+func TestEmptyRegistryIsAWarningOnlyAfterJoining(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		for _, hasJoined := range []bool{false, true} {
+			log := s.captureLog()
+			s.setAdmitted(hasJoined)
+			s.updateView()
+			if got := strings.Contains(log.String(), "lists no nodes"); got != hasJoined {
+				t.Errorf("the node has joined: %t; the log has %q", hasJoined, log)
 			}
 		}
 	})

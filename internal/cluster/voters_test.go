@@ -188,3 +188,38 @@ func TestExcludedNodeHeedsRefusalOfAnotherOne(t *testing.T) {
 		}
 	})
 }
+
+func TestVoteOfNodeWithUntrustedCertificate(t *testing.T) {
+	t.Parallel()
+	among(t, "expired untrusted", func(t *testing.T, s *surroundings) {
+		for _, row := range []struct {
+			peer   string
+			asked  electorate
+			status voteStatus
+			joined bool
+		}{
+			{"untrusted", runningCluster, voteRefuse, true},
+			{"untrusted", allNodes, voteRefuse, false},
+			{"expired", runningCluster, voteRefuse, true},
+			{"expired", allNodes, voteAbsent, false},
+		} {
+			if got := s.voters.requestVote(t.Context(), row.peer, row.asked); got.status != row.status || got.joined != row.joined {
+				t.Errorf("in the case %+v, the vote is %+v", row, got)
+			}
+		}
+	})
+}
+
+// The registry reports a node shortly before this node dials it.
+func TestNodeThatIsNotDialledYetIsSilent(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		votes := []vote{s.voters.requestVote(t.Context(), "new", allNodes), s.voters.fromLink("new")}
+		if silent := (vote{name: "new", status: voteSilent}); votes[0] != silent || votes[1] != silent {
+			t.Errorf("the votes are %+v, want %+v", votes, silent)
+		}
+		if err := s.findUnreached(votes, []Process{{Name: "new"}}); err != nil {
+			t.Errorf("findUnreached() = %v, want nil", err)
+		}
+	})
+}

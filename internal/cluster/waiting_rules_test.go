@@ -95,3 +95,12 @@ func TestWhichResultsOfALinkAreFinal(t *testing.T) {
 		})
 	}
 }
+
+func TestNoPushWaitsInAStoppedNode(t *testing.T) {
+	t.Parallel()
+	var w waitingPushes
+	w.stop()
+	if w.add(newBatch(new(view), "n2", message.Push{Key: "k"})) {
+		t.Error("add() = true, want false")
+	}
+}
