@@ -92,6 +92,10 @@ func TestFlagsEqualTheFile(t *testing.T) {
 	}
 }
 
+// insecureUserChannels holds options with which only the subscribe proxy refuses clients.
+const insecureUserChannels = "client.insecure: true\nchannel.proxy.subscribe.endpoint: http://b/s\n" +
+	"channel.without_namespace: {allow_user_limited_channels: true, subscribe_proxy_enabled: true}"
+
 func TestOptionsAreTranslated(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ text, variables, want, unwanted string }{
@@ -130,6 +134,28 @@ func TestOptionsAreTranslated(t *testing.T) {
 			"[\"a:1\", \"b:2\"]\nredis.sentinel_master = \"m\"", "",
 		},
 		{`{"broker": {"enabled": true, "type": "postgres", "postgres": {"dsn": "postgres://db/app"}}}`, "", `postgres.url = "postgres://db/app"`, ""},
+		{"client.connection_limit: 7", "", "max_connections = 7", ""},
+		{"channel.max_length: 300", "", "max_key_bytes = 255", ""},
+		{"client.queue_max_size: 2097152", "", "max_pending_bytes = 2097152", ""},
+		{"shutdown.timeout: 2m", "", `drain_timeout = "2m"`, ""},
+		{"client.insecure: true\nwebsocket.message_size_limit: 2000\nemulation.max_request_body_size: 1000", "", "max_message_bytes = 1000", ""},
+		{"client.insecure: true\nwebsocket.message_size_limit: 99000\nemulation.max_request_body_size: 65536", "", "max_message_bytes = 99000", ""},
+		{"client.disallow_anonymous_connection_tokens: true", "", `auth = "token"`, "require_user"},
+		{"user_subscribe_to_personal: true\nuser_personal_channel_namespace: ab\nnamespaces: [{name: ab}]", "", `personal_key_prefix = "ab:#"`, ""},
+		{"join_leave: true", "", "presence = \"nobody\"\nlist_members = false\njoin_leave = \"requested\"", ""},
+		{"join_leave: true\npresence: true\nforce_push_join_leave: true", "", `join_leave = "all"`, "list_members"},
+		{"allowed_delta_types: [fossil]", "", "deltas = true", ""},
+		{insecureUserChannels, "", `subscribe_markers = "$#"`, ""},
+		{"proxy_connect_endpoint: https://b/c\nallow_anonymous_connect_without_token: true", "", `hooks.connect_default = "anonymous"`, ""},
+		{"proxy_connect_endpoint: http://b/c\nproxy_include_connection_meta: true", "", "hooks.include_meta = true", "hooks.binary"},
+		{"proxy_connect_endpoint: http://b/c\nproxy_binary_encoding: true", "", "hooks.binary = true", "hooks.include_meta"},
+		{"proxy_connect_endpoint: http://b/c\nproxy_http_headers: [host, cookie]", "", `hooks.headers = ["Cookie"]`, ""},
+		{"proxy_connect_endpoint: http://b/c\nproxy_refresh_endpoint: http://b/r\nproxy_static_http_headers: [{key: a, value: b}]", "", `hooks.static_headers = ["A:b"]`, ""},
+		{"subscribe_proxy_name: ab\nproxy_subscribe_endpoint: http://b/s", "", `subscribe_hook = "http://b/s"`, ""},
+		{
+			"channel.without_namespace: {subscribe_proxy_enabled: true, subscribe_proxy_name: ab}\nproxies: [{name: ab, endpoint: 'http://b/s'}]", "",
+			`subscribe_hook = "http://b/s"`, "",
+		},
 	} {
 		result := importText(t, tt.text, strings.Split(tt.variables, ";")...)
 		if got := settingsOf(result); !strings.Contains(got, tt.want) || tt.unwanted != "" && strings.Contains(got, tt.unwanted) {
@@ -202,6 +228,16 @@ func TestOtherOptionsAreListed(t *testing.T) {
 		{`{"rpc": {"proxy": {"endpoint": "http://b"}}}`, "", "rpc.proxy.endpoint", "No event uses"},
 		{`{"websocket": {"handler_prefix": "/ws"}}`, "", "websocket.handler_prefix", "/connection/websocket"},
 		{`{"allowed_origins": ["http://localhost:*"]}`, "", "allowed_origins", "left out"},
+		{"client.expired_close_delay: 1m", "", "client.expired_close_delay", "get a new token within this time"},
+		{"websocket.message_size_limit: 1000", "", "websocket.message_size_limit", "Clients cannot publish"},
+		{insecureUserChannels, "", "channel.without_namespace.allow_user_limited_channels", "Despite client.insecure"},
+		{"channel.without_namespace: {history_size: 301, history_ttl: 1m, allow_recovery: true}", "", "channel.without_namespace.history_size", "at most 300"},
+		{"channel.without_namespace: {history_size: 301, history_ttl: 1m, allow_history_for_client: true}", "", "channel.without_namespace.history_size", "at most 300"},
+		{"channel.without_namespace.publish_proxy_name: ab", "", "channel.without_namespace.publish_proxy_name", "No event uses"},
+		{
+			"client.proxy.connect: {enabled: true, endpoint: 'http://b', timeout: 5s}\nclient.proxy.refresh: {enabled: true, endpoint: 'http://b'}", "",
+			"client.proxy.connect.timeout", "longest timeout",
+		},
 	} {
 		result := importText(t, tt.text, tt.variable, "CENTRIFUGO_LOG_LEVEL=info")
 		isListed := slices.ContainsFunc(result.Notes, func(n centrifugo.Note) bool {
@@ -236,6 +272,24 @@ func TestReadLimitsOfANamespaceAreKnown(t *testing.T) {
 	noted := names(result.Notes)
 	if len(result.Failures) > 0 || !slices.Contains(noted, history) || strings.Contains(fmt.Sprint(result.Notes), "Unknown") {
 		t.Errorf("got the failures %v and the notes %v, want only notes about the limits", result.Failures, result.Notes)
+	}
+}
+
+func TestRestrictionsWithoutEffectAreAccepted(t *testing.T) {
+	t.Parallel()
+	const limited = "client_recovery_max_publication_limit: 1\nhistory_size: 5\nhistory_ttl: 1m\n"
+	const recovered = limited + "force_recovery: true\n"
+	for _, text := range []string{
+		limited,
+		recovered + "force_recovery_mode: cache",
+		recovered + "allow_history_for_anonymous: true\nallow_history_for_client: true",
+		recovered + "allow_history_for_anonymous: true\nallow_history_for_subscriber: true",
+		"client.recovery_max_publication_limit: -1\n" + recoverable,
+		"client.token.hmac_previous_secret_key_valid_until: 1",
+	} {
+		if failures := importText(t, text).Failures; len(failures) > 0 {
+			t.Errorf("%q: got the failures %v, want none", text, failures)
+		}
 	}
 }
 
@@ -281,6 +335,15 @@ func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 		"namespaces: [{name: ab}, {name: ab}]",
 		"namespaces: [{presence: true}]",
 		"api_key: [hunter2]",
+		"api_key: true",
+		"api_key: false",
+		"allowed_origins: [[hunter2]]",
+		"allowed_delta_types: [fossil, xdelta]",
+		"history_ttl: 1m",
+		"namespaces: 5",
+		"client_recovery_max_publication_limit: 1\nallow_recovery: true\nhistory_size: 5\nhistory_ttl: 1m",
+		"proxy_static_http_headers: {a: [hunter2]}\nproxy_connect_endpoint: http://b",
+		"proxy_static_http_headers: {a: [hunter2], b: 1, c: 1, d: 1, e: 1, f: 1, g: 1, h: 1}\nproxy_connect_endpoint: http://b",
 	} {
 		result := importText(t, text)
 		option, _, _ := strings.Cut(text, ":")
@@ -289,6 +352,20 @@ func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 		}
 		if messages := fmt.Sprint(result.Failures, result.Notes); strings.Contains(messages, "hunter2") {
 			t.Errorf("%q: a message quotes a value: %s", text, messages)
+		}
+	}
+}
+
+func TestVariablesThatDoNotFitTheFileFail(t *testing.T) {
+	t.Parallel()
+	const header = "proxy_connect_endpoint: http://b\nproxy_static_http_headers: {a: '${CENTRIFUGO_VAR_K}'}"
+	for _, tt := range []struct{ text, variable, want string }{
+		{header, "", "refers to CENTRIFUGO_VAR_K"},
+		{header, "CENTRIFUGO_VAR_K=\xff", "refers to CENTRIFUGO_VAR_K"},
+		{"channel.namespaces: [{name: ab}]", `CENTRIFUGO_CHANNEL_NAMESPACES=[{"name": "cd"}]`, "mixes the two lists"},
+	} {
+		if failures := importText(t, tt.text, tt.variable).Failures; !strings.Contains(fmt.Sprint(failures), tt.want) {
+			t.Errorf("%q with %q: got the failures %v, want %q", tt.text, tt.variable, failures, tt.want)
 		}
 	}
 }
@@ -309,9 +386,14 @@ func TestMistypedNamesFail(t *testing.T) {
 
 func TestInvalidValueIsReportedOnce(t *testing.T) {
 	t.Parallel()
-	result := importText(t, `{"history_size": 10, "history_ttl": 300}`)
-	if len(result.Failures) != 1 || slices.Contains(names(result.Notes), "history_ttl") {
-		t.Errorf("got the failures %v and the notes %v, want one failure", result.Failures, result.Notes)
+	for option, text := range map[string]string{
+		"history_ttl":  `{"history_size": 10, "history_ttl": 300}`,
+		"history_size": `{"history_size": "ten", "history_ttl": "300s"}`,
+	} {
+		result := importText(t, text)
+		if len(result.Failures) != 1 || slices.Contains(names(result.Notes), option) {
+			t.Errorf("%s: got the failures %v and the notes %v, want one failure", text, result.Failures, result.Notes)
+		}
 	}
 }
 
