@@ -75,6 +75,7 @@ func TestClusterMistakesAreReported(t *testing.T) {
 		{"static without a weight", []string{"--cluster.registry=static:a=h:1*0"}, "its weight, 1 to 1000"},
 		{"static with too much weight", []string{"--cluster.registry=static:a=h:1*1001"}, "its weight, 1 to 1000"},
 		{"static without a port", []string{"--cluster.registry=static:a=h:0"}, "each node must be NAME=HOST:PORT"},
+		{"static without a host", []string{"--cluster.registry=static:a=:1"}, "each node must be NAME=HOST:PORT"},
 		{"static with an address twice", []string{"--cluster.registry=static:a=h:1,b=h:1*2"}, "the nodes a and b have one address, h:1"},
 		{"registry with an invalid port", []string{"--cluster.registry=etcd://a:http"}, "must be store, zookeeper://"},
 		{"TLS without certificates", []string{"--cluster.tls"}, "admin = [\"127.0.0.1:6970\"]: must have ?tls_cert=FILE"},

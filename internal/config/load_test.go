@@ -152,6 +152,10 @@ func TestEachMistakeNamesItsSetting(t *testing.T) {
 		{"any origin for admins", "", nil, []string{"--admin-origins=*"}, `admin_origins = ["*"] (--admin-origins): * would let every web page`},
 		{"admin origin without a scheme", "", nil, []string{"--admin-origins=example.com"}, `admin_origins = ["example.com"] (--admin-origins): example.com: an origin is`},
 		{"advertised without a port", "", nil, []string{"--advertise-tcp=example.com"}, `advertise_tcp = ["example.com"] (--advertise-tcp): each must be HOST:PORT`},
+		{"advertised without a host", "", nil, []string{"--advertise-tcp=:6969"}, `(--advertise-tcp): each must be HOST:PORT`},
+		{"URL with a space", "", nil, []string{"--hooks.connect=http://a b/"}, "(--hooks.connect): must be"},
+		{"secret of spaces", "", nil, []string{"--jwt.hmac-secret-file", writeFile(t, "secret", " \n \n")}, "must hold one line, the secret"},
+		{"namespace in a variable that overrides the file", "[[namespace]]\nprefix = 'a'\nexpire = '1h'", []string{`GOPUSH_NAMESPACE={"prefix":"b","expire":1}`}, nil, "expire = 1 (GOPUSH_NAMESPACE)"},
 		{"no file", "", []string{}, []string{"--config=/no/gopush.toml"}, "/no/gopush.toml: no such file"},
 		{"no directory", "data = ''", nil, nil, "data (FILE:1): missing"},
 	} {
@@ -244,6 +248,11 @@ func TestAPIKeySecretsAreNeverPrinted(t *testing.T) {
 	if want := "a:***"; !strings.Contains(c.TOML(), want) {
 		t.Errorf("TOML does not name the key as %s:\n%s", want, c.TOML())
 	}
+}
+
+func TestLongNameOfAnAPIKeyIsNotTakenForItsSecret(t *testing.T) {
+	t.Parallel()
+	expectSetting(t, "the API key", config.APIKey{Name: "notification-service", Secret: "qzvkwhtrbn"}, "notification-service:***")
 }
 
 // sections lists the sections of the file, as mistakes name them.

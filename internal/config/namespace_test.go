@@ -119,6 +119,8 @@ func TestMistakesInNamespacesNameTheirPlace(t *testing.T) {
 		`namespace = ["a"]`:                             `the value must be a list of objects`,
 		`namespace = '[{"prefix":"a"}] x'`:              `it is a list of namespaces in JSON`,
 		`namespace = [{prefix = "a", publish = "all"}]`: `namespace "a": publish = "all" (FILE:1): must be one of`,
+		start + "prefix = 'b'\nredis = 1":               `redis (FILE:5): this is a setting of the whole node`,
+		`namespace = '[{“prefix”:“a”}]'`:                `“ is no quotation mark here`,
 	} {
 		_, err := loadNamespaces(t, file)
 		if got := directory.ReplaceAllString(fmt.Sprint(err), "FILE"); !strings.Contains(got, want) {
@@ -158,15 +160,33 @@ func TestSettingsThatContradictPersonalAreRefused(t *testing.T) {
 func TestDoubtfulNamespacesCauseWarnings(t *testing.T) {
 	t.Parallel()
 	for list, want := range map[string]string{
-		`{"prefix":"a","key_events":true}`:                "while events are off",
-		`{"prefix":"a","publish":"users"}`:                "no client can be a user",
-		`{"prefix":"a","subscribe":"token"}`:              "no token is valid",
-		`{"prefix":"a","recovery":"cache","expire":"0s"}`: "only pushes with their own expire are stored",
-		`{"prefix":"a","join_leave":"all"}`:               "no effect without presence",
+		`{"prefix":"a","key_events":true}`:                                               "while events are off",
+		`{"prefix":"a","publish":"users"}`:                                               "no client can be a user",
+		`{"prefix":"a","subscribe":"token"}`:                                             "no token is valid",
+		`{"prefix":"a","recovery":"cache","expire":"0s"}`:                                "only pushes with their own expire are stored",
+		`{"prefix":"a","join_leave":"all"}`:                                              "no effect without presence",
+		`[{"prefix":"a","recovery":"cache"},{"prefix":"ab","expire":"0s"}]`:              "only pushes with their own expire are stored",
+		`{"prefix":"a","inbox":true,"wake_after":"1m","expire":"0s"}`:                    "messages expire before wake_after",
+		`[{"prefix":"a","inbox":true,"wake_after":"1m"},{"prefix":"ab","expire":"30s"}]`: "messages expire before wake_after",
 	} {
 		c, err := config.Load([]string{"--namespace", list}, nil)
 		if got := c.Warnings(); err != nil || len(got) != 1 || !strings.Contains(got[0].Text, want) {
 			t.Errorf("%s gives %v and the warnings %v, want %q", list, err, got, want)
+		}
+	}
+}
+
+func TestEffectiveNamespacesCauseNoWarning(t *testing.T) {
+	t.Parallel()
+	for _, flags := range []string{
+		`--namespace={"prefix":"a","join_leave":"all","presence":"everybody"}`,
+		`--namespace={"prefix":"a","wake_after":"1s"} --webpush.contact=mailto:a@example.com`,
+		`--namespace={"prefix":"a:","require_owner":true,"personal":true} --rules-ignore-markers`,
+		`--namespace={"prefix":"a#","require_owner":true,"inbox":true} --rules-ignore-markers`,
+	} {
+		c, err := config.Load(append(strings.Fields(flags), "--jwt.hmac-secret=0123456789abcdef"), nil)
+		if got := c.Warnings(); err != nil || len(got) > 0 {
+			t.Errorf("%s gives %v and the warnings %v, want none", flags, err, got)
 		}
 	}
 }

@@ -75,6 +75,20 @@ func TestMistakesInPhoneAppsAreExplained(t *testing.T) {
 	}
 }
 
+func TestPhoneCredentialsGoOnlyToHTTPSOrLoopback(t *testing.T) {
+	t.Parallel()
+	for address, isValid := range map[string]bool{
+		"https://relay.example.com:8443/expo": true, "http://localhost:8080": true,
+		"ftp://localhost": false, "https://a b": false, "https:///expo": false, "https://user@relay.example.com": false,
+		"https://relay.example.com/?a=b": false, "https://relay.example.com:65536": false,
+	} {
+		_, err := loadPhoneApp(fmt.Sprintf(`%s,"url":%q`, expoApp, address))
+		if (err == nil) != isValid || err != nil && !strings.Contains(err.Error(), "must be https://HOST") {
+			t.Errorf("url = %s: the error is %v, want the address to be valid: %t", address, err, isValid)
+		}
+	}
+}
+
 func FuzzServiceAccount(f *testing.F) {
 	_, google := newPhoneKeys(f)
 	f.Add(google)

@@ -94,3 +94,11 @@ func TestAPIKeysOnLoopbackRequiresAPIKeys(t *testing.T) {
 		t.Errorf("api_keys_on_loopback without api_keys: %v", err)
 	}
 }
+
+func TestReferencesAreQuotedForEachSettingButNotForSecrets(t *testing.T) {
+	t.Parallel()
+	c, err := config.Load([]string{"--data=~/gopush", "--node={env.NAME}", "--jwt.hmac-secret=0123456789{env.hush}", "--allow-short-secrets"}, nil)
+	if got := c.Warnings().Error(); err != nil || !strings.Contains(got, "replaced ~/") || !strings.Contains(got, "replaced {env.NAME}") || strings.Contains(got, "hush") {
+		t.Errorf("got %v and the warnings %s, want both references and no part of the secret", err, got)
+	}
+}
