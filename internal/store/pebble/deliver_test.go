@@ -3,6 +3,7 @@ package pebble_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -58,6 +59,60 @@ func TestReadPendingWaitsForDeliveryInProgress(t *testing.T) {
 		close(healed)
 		calls.Wait()
 	})
+}
+
+// A read looks for its messages before its turn in a commit comes. The result must still show the
+// effect of the calls before it.
+func TestReadsFollowEarlierChangesOfTheGroup(t *testing.T) {
+	t.Parallel()
+	type call func(context.Context, *watchedStore) (ids []int64, err error)
+	readNew := func(ctx context.Context, s *watchedStore) (ids []int64, err error) {
+		found, err := s.ReadGroup(ctx, message.GroupRead{Key: "k", Group: "g", Consumer: "c", Count: 1})
+		for _, m := range found {
+			ids = append(ids, m.ID)
+		}
+		return ids, err
+	}
+	readPending := func(ctx context.Context, s *watchedStore) (ids []int64, err error) {
+		found, err := s.ReadPending(ctx, "k", "g", "c", 0, 0, 0)
+		for _, d := range found {
+			ids = append(ids, d.ID)
+		}
+		return ids, err
+	}
+	rewind := func(ctx context.Context, s *watchedStore) ([]int64, error) { return nil, s.SetGroup(ctx, "k", "g", 0) }
+	ack := func(ctx context.Context, s *watchedStore) ([]int64, error) {
+		_, err := s.Ack(ctx, "k", "g", 1)
+		return nil, err
+	}
+	claim := func(ctx context.Context, s *watchedStore) ([]int64, error) {
+		_, err := s.ClaimPending(ctx, message.PendingClaim{Key: "k", Group: "g", Consumer: "other", Count: -1}, []int64{1})
+		return nil, err
+	}
+
+	for name, tt := range map[string]struct {
+		change, read call
+		want         []int64
+	}{
+		"another read":       {readNew, readNew, []int64{4}},
+		"a rewind":           {rewind, readNew, []int64{1}},
+		"an acknowledgement": {ack, readPending, []int64{2}},
+		"a claim":            {claim, readPending, []int64{2}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s, ctx := openWatched(t), t.Context()
+			s.fill("k", 4, 2)
+			var got []int64
+			s.queue(
+				func() error { return appendFirstMessage(ctx, s, "other") },
+				func() error { _, err := tt.change(ctx, s); return err },
+				func() (err error) { got, err = tt.read(ctx, s); return err },
+			)
+			if !slices.Equal(got, tt.want) {
+				t.Errorf("after %s, the read returns %v, want %v", name, got, tt.want)
+			}
+		})
+	}
 }
 
 // Consumers that return after a long time read messages that are in no cache. Pushes must not wait

@@ -280,6 +280,20 @@ func TestIncompleteStoreIsRefused(t *testing.T) {
 	}
 }
 
+func TestRefusalNamesWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	disk := vfs.NewMem()
+	storeColdGroups(t, smallConfig(disk), 2)
+	whole := moment{files: readFiles(t, disk)}
+	for part, want := range map[string]string{"marker.format-version.": "marker.format-version.* is missing", ".sst": "a file is missing"} {
+		m := moment{files: maps.Clone(whole.files)}
+		maps.DeleteFunc(m.files, func(name string, _ []byte) bool { return strings.Contains(name, part) })
+		if _, err := openQuiet(smallConfig(m.newDisk(t))); !errors.Is(err, store.ErrIncompatible) || !strings.Contains(err.Error(), want) {
+			t.Errorf("without %s, Open = %v, want a refusal with %q", part, err, want)
+		}
+	}
+}
+
 // A program such as tar lists the files of a busy store, and reads each of them some time later.
 // The copy has all messages that were acknowledged before the listing, or is refused.
 func TestSlowCopyIsCompleteOrRefused(t *testing.T) {

@@ -204,3 +204,10 @@ func BenchmarkItems(b *testing.B) {
 		}
 	})
 }
+
+func TestPeekFindsNoItemsInAnEmptyDirectory(t *testing.T) {
+	t.Parallel()
+	if items, err := pebble.PeekItems(pebble.Config{Dir: t.TempDir()}, "test"); len(items) > 0 || err != nil {
+		t.Errorf("PeekItems = %v, %v, want no items and no error", items, err)
+	}
+}

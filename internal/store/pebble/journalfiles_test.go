@@ -2,6 +2,8 @@ package pebble
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
@@ -38,4 +40,26 @@ func FuzzValidBatch(f *testing.F) {
 			t.Errorf("the batch has %d entries, but declares %d", count, header.Count)
 		}
 	})
+}
+
+func TestJournalMissingBetweenOthersIsNamed(t *testing.T) {
+	t.Parallel()
+	names := []string{journalName(7), journalName(8) + ".bak", journalName(9)}
+	found := journalFiles{dir: "my data", numbers: journalNumbers(names), entry: journalEntry{first: 7, existing: 7}}
+	got := fmt.Sprint(found.checkNumbers())
+	if !strings.Contains(got, journalName(8)+" is missing") || !strings.HasSuffix(got, `gopush repair --data "my data"`) {
+		t.Errorf("the files %v give %s, want journal 8 as missing, and a command that a shell accepts", names, got)
+	}
+}
+
+// Only a batch that adds a message is always synced, and so proves damage to an earlier record.
+func TestOtherWritesDoNotCountAsMessages(t *testing.T) {
+	t.Parallel()
+	var batch pebbledb.Batch
+	if err := errors.Join(batch.Delete(messageKey("k", 1), nil), batch.Set(groupKey("k", "g"), nil, nil)); err != nil {
+		t.Fatal(err)
+	}
+	if hasMessageEntry(batch.Repr()) {
+		t.Error("a batch that deletes a message and changes a group counts as adding a message")
+	}
 }
