@@ -125,7 +125,7 @@ func TestInvisibleCharacters(t *testing.T) {
 		"a secret, büro 你好 👋 👩\u200d🎨 ❤️ می\u200cخواهم": "", "": "", "a\u200db": "U+200D", "b\ufffdro": "U+FFFD",
 		"a\r": "U+000D (carriage return)", "a\tb": "U+0009 (tab)", "\ufeffa": "U+FEFF (byte-order mark)", "a\u00a0": "U+00A0 (no-break space)",
 		"a\u200bb": "U+200B (zero-width space)", "a\u00adb": "U+00AD", "a\u3000": "U+3000", "a\u2028": "U+2028", "a\ufe0f": "U+FE0F", "a\u3164": "U+3164",
-		"a\xff": "not UTF-8",
+		"a\xff": "not UTF-8", "a\x00b\x00": charset.HasNUL,
 	} {
 		for name, check := range map[string]func(string) error{"CheckVisible": charset.CheckVisible, "CheckSecret": charset.CheckSecret} {
 			if err := check(s); (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {

@@ -54,6 +54,7 @@ func FuzzParseSeconds(f *testing.F) {
 		"P1W": 604800, "2 weeks": 1209600, "3600\n": 3600, "1 month": invalid, "1 30s": invalid, "1h 30": invalid,
 		"": invalid, "-1": invalid, "-1s": invalid, "0x10": invalid, "NaN": invalid, "1e99": invalid, "4294967296": invalid,
 		"1:30": invalid, "P1M": invalid, "PT": invalid, "1,5": invalid, "-1 day, 23:00:00": invalid,
+		"65535d2000000h": invalid,
 	} {
 		f.Add(text)
 		if got, ok := timetext.ParseSeconds(text); ok != (want != invalid) || ok && got != want*time.Second {
