@@ -29,6 +29,7 @@ func TestWhatALoaderDoesForAPush(t *testing.T) {
 		{"and only if the push needs it", given(local, leading(), later(6*second), stored), step, then(calls())},
 		{"a relay does not claim", given(nonOwner, relaying(), subscriber, stores(20), unknownAppend(24)), step, then(calls("RangeDurable", "Info"))},
 		{"the feed waits for a failed read", given(nonOwner, relaying().plus(needsSync), subscriber, held(storedMessage(24, 20)), failing("Info")), step, then(posts())},
+		{"it emits a message that a cold key has missed", given(single, cold(), subscriber, stores(24)), step, then(posts(24), lacksBits(needsSync))},
 
 		{"a deleted stream", given(local, stream, subscriber, unstored), step, then(posts(nowID))},
 		{"a stream", given(local, stream, unstored, storesStream), step, then(answers(message.ErrStream))},
@@ -47,6 +48,10 @@ func TestWhichPushesFailWithTheirClaim(t *testing.T) {
 		{"no unstored one of a sole writer", given(single, unclaimed, subscriber, both), step(errInjected), then(answers(errInjected, errWaiting))},
 		{"none if only the limit has failed", given(keyOwner, unclaimed, both), step(errIDLimit), then(answers(errWaiting, errWaiting))},
 		{"none of a claimed key", given(keyOwner, leading(), both), step(errInjected), then(answers(errWaiting, errWaiting))},
+		{
+			"an unstored one of a sole writer between epochs", given(single, unclaimed, subscriber, queued(unstoredPush()), outOfIDs, changingEpoch),
+			do(func(r *rig) { r.h.emitLeadingUnstored(r.at, errInjected) }), then(answers(errInjected)),
+		},
 	})
 }
 
