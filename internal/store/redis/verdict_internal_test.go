@@ -60,6 +60,12 @@ func (c *situation) hasUnconfirmedShard() {
 	c.others = survey{{tag: "1", server: &masterState{runID: "other"}}}
 }
 
+// joinsCluster makes the server a further master of a Redis Cluster, in which "old" still runs.
+func (c *situation) joinsCluster() {
+	c.redis.pool.Client = modeClient{mode: rueidis.ClientModeCluster}
+	c.redis.topology.masterStates.Store(&masterStates{"a": {runID: "old"}, "b": c.server})
+}
+
 func TestVerdictOnAChangedServer(t *testing.T) {
 	t.Parallel()
 	type is = []func(*situation)
@@ -81,6 +87,8 @@ func TestVerdictOnAChangedServer(t *testing.T) {
 		"no term, but used before":     {is{(*S).hasNoTerm}, 0, "", true},
 		"old data on the same server":  {is{(*S).hasJustStarted, (*S).hasNoTerm, (*S).formatNamesServer}, 1, "", false},
 		"old data on another server":   {is{(*S).hasJustStarted, (*S).hasNoTerm, (*S).formatNamesAnother}, 0, "", true},
+		"no term in a cluster":         {is{(*S).joinsCluster, (*S).hasNoTerm}, 0, "", true},
+		"promoted beside the old one":  {is{(*S).joinsCluster, (*S).isPromoted}, 0, "", true},
 		"confirmed by all":             {is{(*S).isConfirmedByAll}, 1, "", false},
 		"confirmed by some":            {is{(*S).isConfirmedByOne}, 0, "", true},
 		"confirmed only by new nodes":  {is{(*S).hasJustStarted, (*S).isConfirmedByAll}, 0, "", true},
