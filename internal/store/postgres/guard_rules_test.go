@@ -10,13 +10,15 @@ import (
 
 func TestWhichFailuresSuggestANewTerm(t *testing.T) {
 	t.Parallel()
-	const noTable, divisionByZero = "42P01", "22012"
+	const noSchema, noTable, noFunction, divisionByZero = "3F000", "42P01", "42883", "22012"
 	for _, row := range []struct {
 		name, code      string
 		isChecked, want bool
 	}{
 		{"the check refuses the term", codeTermOver, false, true},
-		{"the schema is gone", noTable, false, true},
+		{"the schema is gone", noSchema, false, true},
+		{"a table is gone", noTable, false, true},
+		{"a function is gone", noFunction, false, true},
 		{"a later statement lacks its table", noTable, true, false},
 		{"an ID is in use", pg.CodeNotUnique, true, true},
 		{"another error", divisionByZero, false, false},
