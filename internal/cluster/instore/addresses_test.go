@@ -26,6 +26,7 @@ func TestAdvertise(t *testing.T) {
 		{"Unix socket", "", "::1 fe80::1 fd00::1", "[::]:6970", "[fd00::1]:6970", ""},
 		{"no network", "127.0.0.1", "127.0.0.1", "[::]:6970", "127.0.0.1:6970", ""},
 		{"two networks", "127.0.0.1", "10.0.0.1 172.17.0.1", "[::]:6970", "", "advertise_admin = HOST:PORT, with one of the addresses [10.0.0.1 172.17.0.1]"},
+		{"no listener", "127.0.0.1", "127.0.0.1", "", "", "no admin listener"},
 		{"unknown interfaces", "127.0.0.1", "", "[::]:6970", "", "set advertise_admin"},
 	} {
 		var m instore.Machine

@@ -42,6 +42,7 @@ type fakeNode struct {
 
 	// The mutex of the store guards the following fields.
 	isCutOff          bool
+	losesRenewals     bool          // the store acknowledges a renewal, but does not keep the lease
 	readDelay         time.Duration // how long a read of the lease list takes
 	secret, oldSecret string
 	nodes             []cluster.Node
@@ -107,6 +108,9 @@ func (n *fakeNode) request(f func(r *store.LeaseList)) (err error) {
 
 func (n *fakeNode) RenewLease(_ context.Context, l store.Lease, ttl time.Duration) error {
 	return n.request(func(r *store.LeaseList) {
+		if n.losesRenewals {
+			return
+		}
 		if !slices.Contains(r.Leases, l) {
 			r.Leases = append(r.Leases, l)
 		}

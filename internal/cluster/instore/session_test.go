@@ -78,3 +78,36 @@ func TestJoinCancelledDuringReadBeginsNoLease(t *testing.T) {
 		advance(time.Second)
 	})
 }
+
+// A store can lose an acknowledged write in a failover.
+func TestJoinWaitsUntilTheStoreListsTheLease(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		n := s.start(t, nodeAt("n1", "10.0.0.1:6970"))
+		n.locked(func() { n.losesRenewals = true })
+		joined := make(chan error, 1)
+		go func() { joined <- n.Join(t.Context()) }()
+		advance(timeout)
+		if len(joined) > 0 {
+			t.Fatalf("Join() = %v, although the store has no lease", <-joined)
+		}
+
+		n.locked(func() { n.losesRenewals = false })
+		if err := <-joined; err != nil {
+			t.Errorf("Join() = %v, want nil once the store keeps the lease", err)
+		}
+	})
+}
+
+func TestJoinAndLeaveDoNotWaitForTheNextRound(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		s.join(t, nodeAt("n1", "10.0.0.1:6970")) // The first node also writes the secret.
+		started := time.Now()
+		n := s.join(t, nodeAt("n2", "10.0.0.2:6970"))
+		if err := n.Leave(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(started); took > 0 {
+			t.Errorf("Join and Leave took %v, although the store answers immediately", took)
+		}
+	})
+}
