@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -26,6 +27,19 @@ func TestOnlyEmptyZnodesOfNodesAreDueForRemoval(t *testing.T) {
 			t.Errorf("%s: removeDeadNodes() = %v, want %v", row.name, got, row.want)
 		}
 	}
+}
+
+func TestEmptyZnodeOfThisNodeStaysWhileItJoins(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newOfflineSession(t)
+		s.dir(s.r.node.dir).watched = true
+		go s.r.Join(t.Context())
+		synctest.Wait()
+		if got := s.removeDeadNodes(time.Now()); got != 0 {
+			t.Errorf("the znode is due for removal in %v, want never", got)
+		}
+	})
 }
 
 func TestShorterDelay(t *testing.T) {
