@@ -1,7 +1,9 @@
 package serverapi
 
 import (
+	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -27,4 +29,22 @@ func FuzzTranslatePattern(f *testing.F) {
 			t.Errorf("translatePattern(%q) returns %d patterns", pattern, len(all))
 		}
 	})
+}
+
+// endlessKeys is a Keys in which any number of keys have subscribers.
+type endlessKeys struct{ Keys }
+
+func (endlessKeys) FindSubscribed(_ context.Context, _ string, limit int) (keys []string, _ error) {
+	for i := range limit {
+		keys = append(keys, strconv.Itoa(1e6+i))
+	}
+	return keys, nil
+}
+
+func TestListOfChannelsIsNotTruncated(t *testing.T) {
+	t.Parallel()
+	keys, err := (&API{cfg: Config{Keys: endlessKeys{}}}).findSubscribed(t.Context(), "*")
+	if e := toCommandError(err); e == nil || e.Code != codeLimit {
+		t.Errorf("got %d keys and %v, want the error of the limit", len(keys), err)
+	}
 }
