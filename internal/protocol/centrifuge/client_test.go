@@ -1,6 +1,7 @@
 package centrifuge
 
 import (
+	"strconv"
 	"testing"
 	"unsafe"
 )
@@ -10,5 +11,28 @@ func TestClientStaysSmall(t *testing.T) {
 	t.Parallel()
 	if size := unsafe.Sizeof(client{}); size > 64 {
 		t.Errorf("a client has %d bytes, want at most 64", size)
+	}
+}
+
+func TestHooksLearnThatAClientUsesProtobuf(t *testing.T) {
+	t.Parallel()
+	for f, want := range map[format]string{frameJSON: "", eventJSON: "", frameProtobuf: "protobuf", lineProtobuf: "protobuf"} {
+		if _, got := (&client{format: f}).Transport(); got != want {
+			t.Errorf("format %d has the protocol %q, want %q", f, got, want)
+		}
+	}
+}
+
+func TestLoadedKeysAreBoundedAndLoseNoKey(t *testing.T) {
+	t.Parallel()
+	c := &client{traits: countsInbox}
+	for i := range maxLoadedKeys + 10 {
+		c.noteLoaded(strconv.Itoa(i))
+		if !c.hasLoaded(strconv.Itoa(i)) {
+			t.Fatalf("key %d does not count as loaded", i)
+		}
+	}
+	if n := len(c.extras.loaded); n > maxLoadedKeys {
+		t.Errorf("the client keeps %d keys, want at most %d", n, maxLoadedKeys)
 	}
 }

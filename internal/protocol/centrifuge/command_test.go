@@ -2,6 +2,7 @@ package centrifuge
 
 import (
 	"bytes"
+	"errors"
 	"reflect"
 	"slices"
 	"testing"
@@ -35,6 +36,7 @@ func TestJSONAndProtobufCommandsAreEqual(t *testing.T) {
 		{`{"id":7}`, id},
 		{`{"id":7,"connect":{"token":"t","subs":{"room":{"recover":true,"offset":3}}}}`, appendField(id, 4, appendField(appendField(nil, 1, "t"), 3, appendField(appendField(nil, 1, "room"), 2, appendField(appendField(nil, 3, 1), 7, 3))))},
 		{`{"id":7,"subscribe":{"channel":"room","token":"a.b.c","recover":true,"epoch":"e","offset":17976529800000404}}`, appendField(id, 5, sub)},
+		{`{"id":7,"subscribe":{"channel":"room","offset":null}}`, appendField(id, 5, appendField(nil, 1, "room"))},
 		{`{"id":7,"unsubscribe":{"channel":"room"}}`, appendField(id, 6, appendField(nil, 1, "room"))},
 		{`{"id":7,"publish":{"channel":"room","data":[1]}}`, appendField(id, 7, appendField(appendField(nil, 1, "room"), 2, "[1]"))},
 		{`{"id":7,"history":{"channel":"room","limit":-1,"since":{"offset":9,"epoch":"e"},"reverse":true}}`, appendField(id, 10, appendField(appendField(appendField(appendField(nil, 1, "room"), 7, -1), 8, appendField(appendField(nil, 1, 9), 2, "e")), 9, 1))},
@@ -100,4 +102,45 @@ func FuzzFields(f *testing.F) {
 			t.Fatalf("%x: fields %x, not %x", b, got, want)
 		}
 	})
+}
+
+func TestMalformedCommandsAreRefused(t *testing.T) {
+	t.Parallel()
+	for in, f := range map[string]format{
+		`{"id":1,"subscribe":{"offset":1e19}}`: frameJSON,
+		"\x80":                                 frameProtobuf, // The length is cut off.
+		"\x7f\x08\x01":                         frameProtobuf, // The command is cut off.
+	} {
+		if cmd, _, err := (&client{format: f}).parseNext([]byte(in)); err == nil {
+			t.Errorf("%q is parsed as %+v, want an error", in, cmd)
+		}
+	}
+}
+
+func TestCommandThatIsCutOffIsNotComplete(t *testing.T) {
+	t.Parallel()
+	for f, cmd := range map[format]string{frameJSON: `{"id":1}` + "\n", frameProtobuf: "\x02\x08\x01"} {
+		for cut := range len(cmd) {
+			in := cmd + cmd + cmd[:cut]
+			if got := f.completeLength([]byte(in)); got != 2*len(cmd) {
+				t.Errorf("%q has %d bytes of complete commands, want %d", in, got, 2*len(cmd))
+			}
+		}
+	}
+}
+
+func TestOversizedCommandIsReplacedOnlyIfItNeedsAnAnswer(t *testing.T) {
+	t.Parallel()
+	for in, want := range map[string]string{`{"id":7,"rpc":{}}`: `{"id":7,"publish":{}}` + "\n", `{"send":{}}`: ""} {
+		if got, n := lineJSON.replaceOversized([]byte(in + "\n{}")); string(got) != want || n != len(in)+1 {
+			t.Errorf("%s: %d bytes are replaced by %q, want %q", in, n, got, want)
+		}
+	}
+}
+
+func TestMalformedCallOfAStreamIsRefused(t *testing.T) {
+	t.Parallel()
+	if _, offset, err := parseStreamCall([]byte(`{"key":"k","offset":7}`), 50); !errors.Is(err, errStreamData) {
+		t.Errorf("a number as the offset gives %d, %v, want a refusal", offset, err)
+	}
 }

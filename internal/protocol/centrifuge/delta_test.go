@@ -2,6 +2,7 @@ package centrifuge
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -58,6 +59,11 @@ func TestPatchesAreSharedAndBounded(t *testing.T) {
 	if again := pc.get(eventJSON, version(0), version(1)); &again[0] != &first[0] {
 		t.Error("the patch was computed again for another transport and for copies of the messages")
 	}
+	pc.recentBytes = maxRecentBytes + 1
+	pc.get(frameJSON, version(1), version(2))
+	if again := pc.get(frameJSON, version(0), version(1)); &again[0] != &first[0] {
+		t.Error("a recent patch was computed again after the cache had become full")
+	}
 	const limit = 2 * maxRecentBytes / sizeOfCachedPatch
 	for i := range limit + 1 {
 		pc.get(frameProtobuf, version(i), version(i+1))
@@ -84,6 +90,26 @@ func TestFilterOfAnotherFormatIsRefused(t *testing.T) {
 		if _, err := tt.other.parseFilter([]byte(tt.encoded), new(namespace.Policy)); err == nil {
 			t.Errorf("%q is accepted in the other format", tt.encoded)
 		}
+	}
+}
+
+func TestRefusedFilterHasACause(t *testing.T) {
+	t.Parallel()
+	const filter = `{"key":"a","cmp":"ex"}`
+	if _, err := frameJSON.parseFilter([]byte(filter), &namespace.Policy{RefusesFilters: true}); !errors.Is(err, errNoFilters) {
+		t.Errorf("a namespace without filters gives %v, want %v", err, errNoFilters)
+	}
+	padded := filter + strings.Repeat(" ", maxEncodedFilter)
+	if _, err := frameJSON.parseFilter([]byte(padded), new(namespace.Policy)); !errors.Is(err, errFilterSize) {
+		t.Errorf("a long filter gives %v, want %v", err, errFilterSize)
+	}
+
+	deep := []byte{0xff} // This node is malformed, but too deep to be decoded.
+	for range tagfilter.MaxDepth {
+		deep = appendField(appendField(nil, 1, "not"), 6, deep)
+	}
+	if _, err := frameProtobuf.parseFilter(deep, new(namespace.Policy)); err == nil || errors.Is(err, errFilterShape) {
+		t.Errorf("a deep filter gives %v, want an error about its depth", err)
 	}
 }
 

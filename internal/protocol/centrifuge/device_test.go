@@ -1,11 +1,13 @@
 package centrifuge
 
 import (
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
 
 	"gopush/internal/actions"
+	"gopush/internal/feature/positions"
 	"gopush/internal/message"
 )
 
@@ -41,6 +43,31 @@ func TestOptionsThatAreNotStringsAreLoggedAndNotRefused(t *testing.T) {
 		}
 		if _, err := parseDevice([]byte(data), actions.Device{}); err != nil {
 			t.Errorf("%s is refused: %v", data, err)
+		}
+	}
+}
+
+// The client of an automatic receipt gets no counts, so no other field may make a receipt automatic.
+func TestAckIsAutomaticOnlyWithAutoTrue(t *testing.T) {
+	t.Parallel()
+	if r, err := parseAck([]byte(`{"key":"k","auto":true}`), 50); err != nil || !r.isAutomatic {
+		t.Errorf("an automatic receipt is parsed as %+v, %v", r, err)
+	}
+	for _, data := range []string{`{"key":"k","auto":false}`, `{"key":"k","auto":"true"}`, `{"key":"k","device":true}`, `{"key":"k","other":true}`} {
+		if r, err := parseAck([]byte(data), 50); !errors.Is(err, errAckData) {
+			t.Errorf("%s is parsed as %+v, %v, want a refusal", data, r, err)
+		}
+	}
+}
+
+func TestErrorsOfReceiptsTellWhetherToRetry(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[error]Error{
+		positions.ErrTooManyMarks: {106, "limit exceeded: " + positions.ErrTooManyMarks.Error(), false},
+		message.ErrUnavailable:    {100, "internal server error", true},
+	} {
+		if got := ToError(New(Config{}).receiptsError("k", cause)); *got != want {
+			t.Errorf("%q is reported as %+v, want %+v", cause, *got, want)
 		}
 	}
 }

@@ -1,0 +1,27 @@
+package centrifuge
+
+import (
+	"bytes"
+	"testing"
+
+	"gopush/internal/feature/inbox"
+	"gopush/internal/message"
+)
+
+func TestProtobufClientWithAnInboxGetsOrdinaryPushes(t *testing.T) {
+	t.Parallel()
+	m := &message.Message{ID: 4, Payload: []byte("1"), Expires: message.Never}
+	got := (&client{format: frameProtobuf, traits: countsInbox}).Encoding().Append(nil, "k", m)
+	if want := frameProtobuf.Append(nil, "k", m); !bytes.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestBriefInboxKeepsItsFirstMessageAndTheFlags(t *testing.T) {
+	t.Parallel()
+	page := &inbox.Page{Messages: []inbox.Item{{ID: 8, IsArchived: true}, {ID: 4}}}
+	const want = `{"messages":[{"offset":8,"read":false,"archived":true}],`
+	if got := encodeInbox(page, 1, true); !bytes.HasPrefix(got, []byte(want)) || page.Next != message.FormatID(8) {
+		t.Errorf("got %s, want %s… and a next page", got, want)
+	}
+}
