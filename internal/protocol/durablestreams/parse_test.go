@@ -106,3 +106,42 @@ func FuzzTextEvent(f *testing.F) {
 		}
 	})
 }
+
+func TestInvalidHeadersOfACreationAreNamed(t *testing.T) {
+	t.Parallel()
+	for _, tt := range [][]string{
+		{headerTTL, "60", "60"},
+		{headerWriterTimeout, "4000000000"},
+		{"Content-Type", "json"},
+		{"Content-Type", "text/plain\r\n"},
+		{headerExpiresAt, "1970-01-01T00:00:00Z"},
+		{headerForkedFrom, "source"},
+	} {
+		name, h := tt[0], http.Header{}
+		for _, value := range tt[1:] {
+			h.Add(name, value)
+		}
+		if _, err := parseCreate(h, 0); err == nil || !strings.HasPrefix(err.Error(), name+" is ") {
+			t.Errorf("%q gives %v, want an error about that header", h, err)
+		}
+	}
+}
+
+func TestInvalidAppendsAreRefusedWithTheirCause(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ contentType, body, want string }{
+		{"", "1", "Content-Type is missing"},
+		{"application/json", strings.Repeat("[", 600) + strings.Repeat("]", 600), "levels deep"},
+	} {
+		if _, err := parseAppend(appendHeaders{contentType: tt.contentType}, []byte(tt.body)); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%.20q of the type %q gives %v, want %q", tt.body, tt.contentType, err, tt.want)
+		}
+	}
+}
+
+func TestReadWithTwoOffsetsIsRefused(t *testing.T) {
+	t.Parallel()
+	if q, err := parseQuery("offset=now&offset=-1"); err == nil {
+		t.Errorf("the query is parsed as %+v, want an error", q)
+	}
+}
