@@ -2,6 +2,7 @@ package pusher
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 	"testing"
 
@@ -26,5 +27,26 @@ func TestBatchIsCountedBeforeItIsDecoded(t *testing.T) {
 	body := `{"batch":[` + strings.Repeat("{},", 3*web.MaxBatchItems)
 	if _, err := new(API).triggerBatch(&apiCall{body: []byte(body)}); err == nil || !strings.Contains(err.Error(), "too long") {
 		t.Errorf("got %v, want an error about the length instead of the syntax", err)
+	}
+}
+
+func TestInvalidTriggersAreRefusedWithTheirCause(t *testing.T) {
+	t.Parallel()
+	one, batch := new(API).trigger, new(API).triggerBatch
+	for _, tt := range []struct {
+		serve      func(*apiCall) (web.Action, error)
+		body, want string
+	}{
+		{one, `{"name":"e","data":"1"}`, "give channel"},
+		{one, `{"name":"e","data":{}}`, "data must not be a JSON object"},
+		{one, `[]`, "the body must be a JSON object"},
+		{batch, `{}`, "give batch"},
+		{batch, `{"batch":[{}` + strings.Repeat(",{}", web.MaxBatchItems) + `]}`, "give batch"},
+		{batch, `{"batch":[{"name":"e"}]}`, "batch[0]: data is missing"},
+	} {
+		_, err := tt.serve(&apiCall{body: []byte(tt.body)})
+		if e, ok := errors.AsType[*web.Error](err); !ok || !strings.HasPrefix(e.Message, tt.want) {
+			t.Errorf("%.50s gives %#v, want a refusal with %q", tt.body, err, tt.want)
+		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"gopush/internal/feature/events"
 	"gopush/internal/feature/occupancy"
 	"gopush/internal/peers"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -200,6 +201,48 @@ func TestOnlyTheChannelsOfAnAppReachItsWebhook(t *testing.T) {
 			}
 			r.run(10 * time.Second)
 			r.expect(want...)
+		}
+	})
+}
+
+func TestOnlyWantedCountsAreKept(t *testing.T) {
+	withWebhooks(t, func(r *webhookRig, app *App) {
+		app.WebhookEvents = []string{"member_added"}
+		r.Counted(app.KeyOf("a"), 1)
+		r.Counted("key-of-no-app", 1)
+		if len(r.counted) > 0 {
+			r.t.Errorf("the counts of %v wait to be reported, want none", r.counted)
+		}
+	})
+}
+
+func TestCountsOfTooManyChannelsAreDropped(t *testing.T) {
+	withWebhooks(t, func(r *webhookRig, app *App) {
+		for i := range maxCountedKeys {
+			r.Counted(app.KeyOf(fmt.Sprint(i)), 1)
+		}
+		r.Counted(app.KeyOf("0"), 2)
+		r.Counted(app.KeyOf("further"), 1)
+		if got := r.dropped.Load(); got != 1 {
+			r.t.Errorf("%d counts are dropped, want only that of the further channel", got)
+		}
+	})
+}
+
+// failingItems is a store whose writes fail.
+type failingItems struct{ store.Items }
+
+func (failingItems) PutItems(context.Context, []store.Item) error { return io.ErrClosedPipe }
+
+func TestStoreThatIsDownIsNotFlooded(t *testing.T) {
+	withWebhooks(t, func(r *webhookRig, app *App) {
+		r.queue.cfg.Items = failingItems{}
+		r.say(app, "private-a", "text")
+		ctx, cancel := context.WithTimeout(r.t.Context(), 10*time.Second)
+		defer cancel()
+		r.flushBuffer(ctx)
+		if got := r.failures.Load(); got == 0 || got > 15 {
+			r.t.Errorf("the store got %d writes in 10 s, want about one per second", got)
 		}
 	})
 }
