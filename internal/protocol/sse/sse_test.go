@@ -136,3 +136,11 @@ func TestUnicodeLineBreaksAreEscaped(t *testing.T) {
 		}
 	}
 }
+
+// An empty chunk would end the response.
+func TestEmptyOutputIsNoChunk(t *testing.T) {
+	t.Parallel()
+	if got := withChunks(eventFormat{}).AppendNotices([]byte("before"), "k", nil); string(got) != "before" {
+		t.Errorf("got %q, want nothing appended", got)
+	}
+}
