@@ -29,6 +29,7 @@ func TestXADDIsAPush(t *testing.T) {
 		{"XADD k * MSG hello", message.Push{Payload: []byte("*2\r\n$3\r\nMSG\r\n$5\r\nhello\r\n"), Form: message.Fields, Expire: never}},
 		{"XADD k * msg a b c", message.Push{Payload: []byte("*4\r\n$3\r\nmsg\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n"), Form: message.Fields, Expire: never}},
 		{"XADD k EXPIRE 60 * msg m", message.Push{Payload: []byte("m"), Expire: time.Minute}},
+		{"XADD k NOWAKE * msg m", message.Push{Payload: []byte("m"), Expire: never, WakeAfter: message.NoWake}},
 		{"XADD k maxlen 3 expire 3153600000 * msg m", message.Push{Payload: []byte("m"), Expire: 3153600000 * time.Second, Trim: message.Trim{Keep: 3}}},
 		{"XADD k MAXLEN 0 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{Keep: -1}}},
 		{"XADD k MAXLEN ~ 9 LIMIT 5 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{Keep: 9}}},
@@ -166,6 +167,7 @@ func TestXADDRefusesIDs(t *testing.T) {
 		{"XADD k EXPIRE x * a b", number},
 		{"XADD k EXPIRE * a b c", number},
 		{"XADD k EXPIRE", "-ERR wrong number of arguments for 'xadd' command\r\n"},
+		{"XADD k MAXLEN 1 EXPIRE", "-ERR Invalid stream ID specified as stream command argument\r\n"},
 		{"XADD k * EXPIRE 5", bulk("1700003600000-4")}, // after the ID, EXPIRE is a field name
 		{"XSETID k 5", "-ERR XSETID is not supported: ids follow the clock, and only XADD with an id moves a stream's last one\r\n"},
 	} {
@@ -473,4 +475,34 @@ func TestIDsMayBeOneNumber(t *testing.T) {
 	c.want("XREAD STREAMS k 17000000000000004", "*1\r\n*2\r\n"+bulk("k")+second)
 	c.want("XRANGE k - 18014398509481990", "*2\r\n*2\r\n"+bulk("1700000000000-4")+"*2\r\n"+bulk("a")+bulk("b")+second[len("*1\r\n"):])
 	c.want("XDEL k 17000000000000004", ":1\r\n")
+}
+
+func TestXRANGERefusesUnknownOptions(t *testing.T) {
+	t.Parallel()
+	newClient(t).want("XRANGE k - + LIMIT 1", "-ERR syntax error\r\n")
+}
+
+func TestXDELOfAnImpossibleIDDeletesNothing(t *testing.T) {
+	t.Parallel()
+	c := newClient(t)
+	c.fill("k", 1, 1)
+	c.want("XDEL k 5-10000", ":0\r\n")
+	c.want("XLEN k", ":1\r\n")
+}
+
+func TestFullReplyLeavesOutFurtherStreams(t *testing.T) {
+	t.Parallel()
+	// The reply has room for 900 bytes of payload, or for seven messages.
+	for count, size := range map[int]int{3: 300, 7: 1} {
+		c := newClient(t)
+		for _, key := range []string{"k", "l"} {
+			c.fill(key, count, size)
+			c.want("XGROUP CREATE "+key+" g 0", "+OK\r\n")
+		}
+		c.limits.MaxReplyBytes[1] = 900
+		want := c.do("XREAD STREAMS k 0")
+		c.want("XREAD STREAMS k l 0 0", want)
+		c.want("XREADGROUP GROUP g c STREAMS k l > >", want)
+		c.want("XREAD STREAMS k l 0 +", "-ERR the reply has more than 900 bytes, ask for the last messages of fewer streams\r\n")
+	}
 }
