@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	goredis "github.com/redis/go-redis/v9"
+
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 )
@@ -20,6 +22,12 @@ func TestPublicChannel(t *testing.T) {
 	c.expectEvents("news", `{"a":"ü"}`, "2")
 	n.Push(appPrefix+"news", "not\nJSON\xff", "")
 	c.expect("message", "news", "not\nJSON\ufffd")
+
+	fields := &goredis.XAddArgs{Stream: appPrefix + "news", Values: []string{"a", "1"}}
+	if err := n.RedisClient(t).XAdd(t.Context(), fields).Err(); err != nil {
+		t.Fatal(err)
+	}
+	c.expect("message", "news", `{"a":"1"}`)
 
 	c.subscribe("other")
 	c.send("pusher:unsubscribe", map[string]string{"channel": "news"})
@@ -48,6 +56,8 @@ func TestSignatureOpensOneChannelForOneSocket(t *testing.T) {
 			c.expectRefusal(channel, cause)
 		}
 	}
+	c.send("pusher:subscribe", map[string]any{"channel": "private-b", "auth": appKey + ":" + signText(appSecret, c.socketID+":private-b"), "channel_data": nil})
+	c.expect(succeeded, "private-b", "{}")
 	c.subscribe("private-encrypted-a")
 	push(n, "private-a", "1")
 	push(n, "private-encrypted-a", "2")

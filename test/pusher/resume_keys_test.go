@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/message"
 	"gopush/internal/testkit"
 )
 
@@ -32,4 +33,25 @@ func TestPageGetsNoControlMessageOfAStream(t *testing.T) {
 		}
 	}
 	openPage(t, n, "/s/page").expect("message", "a", "1")
+}
+
+func TestCacheThatHasLostItsLastEventReportsAMiss(t *testing.T) {
+	t.Parallel()
+	n := startApp(t, resumeForAnHour, "resume_from_id = true")
+	seen := n.PushID(appPrefix+"cache-a", "1", "")
+	lost, _ := message.ParseID(n.PushID(appPrefix+"cache-a", "2", ""))
+	n.DeleteMessages(appPrefix+"cache-a", lost)
+
+	c := connect(t, n, "")
+	c.send("gopush:resume", map[string]any{"ids": map[string]string{"cache-a": seen}})
+	c.subscribe("cache-a")
+	c.expect("pusher:cache_miss", "cache-a", "{}")
+}
+
+func TestChannelThatStoresNothingHasNoPosition(t *testing.T) {
+	t.Parallel()
+	n := startApp(t, resumeForAnHour, "resume_from_id = true", "[[namespace]]", `prefix = "`+appPrefix+`typing-"`, `expire = "0s"`)
+	if f := connect(t, n, "").subscribe("typing-a"); f.ID != "" {
+		t.Errorf("the confirmation has the ID %s, want none", f.ID)
+	}
 }

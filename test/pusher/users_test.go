@@ -21,6 +21,7 @@ func TestOnlyUserGetsOwnChannel(t *testing.T) {
 	}
 
 	c.signIn(`{"id":"7","user_info":{"name":"Ada"}}`)
+	c.signIn(`{"id":"7"}`)
 	c.requestSignIn(`{"id":"8"}`)
 	c.expectError("4009", "another user")
 	c.request("#server-to-user-8", "")
@@ -106,6 +107,8 @@ func TestRemovalFindsAMemberAndEndsItsSignatures(t *testing.T) {
 	}
 	push(n, "private-a", "1")
 	neighbour.expectEvents("private-a", "1")
+	neighbour.request("presence-c", seven)
+	neighbour.expectClose(4200)
 	connect(t, n, "").join("presence-a", seven) // The backend has signed for a new socket.
 }
 
