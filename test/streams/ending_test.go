@@ -27,6 +27,27 @@ func TestLongPollsReuseTheirConnection(t *testing.T) {
 	})
 }
 
+func TestLongPollClosesAConnectionThatCannotBeReused(t *testing.T) {
+	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
+		for key, rest := range map[string]string{"asked": "Connection: close\r\n\r\n", "pipelined": "\r\n" + testkit.TimeRequest} {
+			s, c := create(t, n, key), n.DialPublic()
+			c.Send("GET " + s.path() + "?offset=now&live=long-poll HTTP/1.1\r\nHost: localhost\r\n" + rest)
+			s.awaitSubscribers(1)
+			s.append("1")
+			if got := c.ReadRest(); !strings.Contains(got, "Connection: close\r\n") || !strings.HasSuffix(got, "[1]") {
+				t.Errorf("%s: got %q, want the append in a response that closes the connection", key, got)
+			}
+		}
+	})
+}
+
+func TestLongPollOfABackendEndsWithoutAnError(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--namespace", `{"prefix":"","stream_poll_timeout":"1s"}`)
+	url := n.AdminURL(create(t, n, "answer").path() + "?offset=now&live=long-poll")
+	expect(t, testkit.DoHTTP(t, "GET", url, ""), http.StatusNoContent, "", "Stream-Up-To-Date", "true")
+}
+
 func TestDeletionEndsLiveReads(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
