@@ -1,10 +1,13 @@
 package clients
 
 import (
+	"encoding/base64"
+	"encoding/binary"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -47,4 +50,33 @@ func TestCentrifugeFallbacks(t *testing.T) {
 			})
 		}
 	})
+}
+
+func TestEmulationNeedsTheSecretOfAnHTTPConnection(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	testkit.ConnectWire(t, n, `{}`)
+	testkit.OpenStream(t, n.Public[0], "/v1/sub/k")
+	events := testkit.OpenStream(t, n.Public[0], "/connection/sse?cf_connect="+url.QueryEscape(`{"id":1,"connect":{}}`))
+	emulate := func(session string) int {
+		return testkit.DoHTTP(t, "POST", n.PublicURL("/emulation"), `{"session":"`+session+`","data":"{}"}`).Status
+	}
+
+	_, rest, _ := strings.Cut(events.Line(), `"session":"`)
+	session, _, _ := strings.Cut(rest, `"`)
+	if got := emulate(session); got != http.StatusNoContent {
+		t.Fatalf("the session %q gets the status %d, want 204", session, got)
+	}
+
+	// A session is the number of a connection, followed by its secret.
+	for _, c := range n.Connections("", "").Connections {
+		number, err := strconv.ParseUint(c.ID[strings.LastIndex(c.ID, "-")+1:], 36, 64)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wrong := append(binary.BigEndian.AppendUint64(nil, number), make([]byte, 16)...)
+		if got := emulate(base64.RawURLEncoding.EncodeToString(wrong)); got != http.StatusNotFound {
+			t.Errorf("a wrong secret for a connection of %s gets the status %d, want 404", c.Speaks, got)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	"github.com/golang-jwt/jwt/v5"
 
 	"gopush/internal/testkit"
 )
@@ -219,5 +220,71 @@ func TestCentrifugeCloseCodesForMisplacedConnect(t *testing.T) {
 		if got := websocket.CloseStatus(err); got != want {
 			t.Errorf("%s: closed with %d, want %d: %v", first, got, want, err)
 		}
+	}
+}
+
+func TestCentrifugeSubscriptionGetsOnlyWhatTheNodeOffers(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	c := testkit.ConnectWire(t, n, `{}`)
+	if got := c.Ask("subscribe", `{"channel":"map","type":1}`).Error; got.Code != testkit.CentrifugeNotAvailable {
+		t.Errorf("another type of subscription gets %+v, want the code %d", got, testkit.CentrifugeNotAvailable)
+	}
+
+	// The namespace has no deltas. With them, the data would be a string.
+	c.Ask("subscribe", `{"channel":"k","delta":"fossil"}`)
+	n.Push("k", "[1]", "")
+	c.ExpectPush("k", "[1]")
+}
+
+func TestCentrifugeMalformedSubscriptionInABatchClosesTheConnection(t *testing.T) {
+	t.Parallel()
+	c := testkit.ConnectWire(t, testkit.StartNode(t), `{}`)
+	c.Send(c.Command("subscribe", `{"channel":"a"}`) + c.Command("subscribe", `{"channel":"b","recover":"yes"}`))
+	for r := c.Next(); !r.IsClosed; r = c.Next() {
+		if r.ID == c.LastID {
+			t.Fatalf("the malformed command is answered with %+v", r)
+		}
+	}
+}
+
+func TestCentrifugeConnectOmitsASubscriptionThatHasFailed(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret, "--max-subscribers-per-key", "1")
+	connect := func(keys ...string) map[string]testkit.WireResult {
+		token := testkit.SignCentrifuge(t, testkit.JWTSecret, "", time.Hour, keys...)
+		return testkit.ConnectWire(t, n, `{"token":"`+token+`"}`).Connected.Connect.Subs
+	}
+	connect("full")
+	if got := connect("full", "free"); len(got) != 1 || got["free"].Epoch == "" {
+		t.Errorf("the subscriptions are %+v, want only that to free", got)
+	}
+}
+
+func TestCentrifugePresenceThatExceedsTheLimitIsRefused(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret, "--max-pending-bytes", "64KiB", "--max-message-bytes", "16KiB",
+		"--namespace", `{"prefix":"","subscribe":"users","presence":"users"}`)
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{
+		"sub": "42", "exp": time.Now().Add(time.Hour).Unix(), "info": strings.Repeat("x", 3000),
+	}).SignedString([]byte(testkit.JWTSecret))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var c *testkit.WireClient
+	for range 25 {
+		c = testkit.ConnectWire(t, n, `{"token":"`+token+`"}`)
+		c.Ask("subscribe", `{"channel":"room"}`)
+	}
+	if got := c.Ask("presence", `{"channel":"room"}`).Error; !strings.Contains(got.Message, "max_pending_bytes") {
+		t.Errorf("presence gets %+v, want an error that names max_pending_bytes", got)
+	}
+}
+
+func TestServerAPIRefusesAPatternThatIsLongerThanAKey(t *testing.T) {
+	t.Parallel()
+	got := testkit.DoHTTP(t, "POST", testkit.StartNode(t).AdminURL("/api/channels"), `{"pattern":"`+strings.Repeat("x", 5000)+`"}`)
+	if !strings.Contains(got.Body, "pattern may have at most") {
+		t.Errorf("got %d %.200s, want an error about the length", got.Status, got.Body)
 	}
 }

@@ -59,4 +59,9 @@ func TestEventSourceReconnectsWhereItMayNotResume(t *testing.T) {
 	}
 	n.Push("meeting:1", `"newest"`, "")
 	lines.Expect("meeting:1", `"newest"`)
+
+	// The node does not know what the client has missed in a key without messages.
+	if m := testkit.OpenStream(t, n.Public[0], "/v1/sub/meeting:2?lastEventId=0").Next(); !m.Gap {
+		t.Fatalf("got %+v, want a gap notice", m)
+	}
 }

@@ -130,3 +130,12 @@ func TestLiveRouteExplainsBadBodies(t *testing.T) {
 		}
 	}
 }
+
+func TestLiveRouteRefusesAnotherOrigin(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--allowed-origins=https://app.example")
+	got := testkit.DoHTTP(t, "POST", n.PublicURL("/v1/live"), `{"subscriptions":[{"keys":["a"]}]}`, "Origin", "https://other.example")
+	if got.Status != http.StatusForbidden || !strings.Contains(got.Body, `"origin"`) {
+		t.Errorf("got %d %s, want 403 with the code origin", got.Status, got.Body)
+	}
+}
