@@ -1,6 +1,8 @@
 package why_test
 
 import (
+	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -120,6 +122,161 @@ func TestVerdictKeepsItsCause(t *testing.T) {
 		got := describe(a)
 		if a.Outcome != test.outcome || !strings.Contains(got, test.want) || test.unwanted != "" && strings.Contains(got, test.unwanted) {
 			t.Errorf("%s: the answer is %s: %s\nwant %s with %q and without %q", name, a.Outcome, got, test.outcome, test.want, test.unwanted)
+		}
+	}
+}
+
+// TestAnswerSaysOnlyWhatTheFactsShow explains m1. Most cases are close to another, whose answer
+// would mislead the operator.
+func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
+	t.Parallel()
+	const hour, minute, second = time.Hour, time.Minute, time.Second
+	type tabs = []records.Record
+	with := func(r records.Record, change func(*records.Record)) records.Record {
+		change(&r)
+		return r
+	}
+	left := func(user, reason string) records.Record { return closed(tab(user, -hour, m0), -second, reason) }
+	resumed := func(began time.Duration, sent int64) records.Record {
+		return with(tab("bob", began, sent), func(r *records.Record) { r.After = m0 })
+	}
+	unacknowledged := func(r *records.Record) { r.Unacknowledged = 100 }
+	skipped := func(r *records.Record) { r.Skipped = true }
+	alice, bob, stalled := tab("alice", -hour, m1), tab("bob", -hour, m1), tab("bob", -hour, m0)
+	lost, slow := with(closed(bob, 30*second, "failed"), unacknowledged), closed(stalled, second, "slow")
+	proxied := with(lost, func(r *records.Record) { r.Proxied = true })
+	refused := refusalOf("bob", minute, records.TokenExpired)
+	kicked := with(left("", "kicked"), func(r *records.Record) {
+		r.Token, r.Device, r.ClosedBy = 0, "phone", &records.AdminClose{By: "ops", Reason: "spam"}
+	})
+
+	cache := func(f *why.Facts) { f.Policy.IsCache = true }
+	newerCache := func(f *why.Facts) { f.Policy.IsCache, f.Stored, f.Last = true, storedMessages(m0, m1, m2), m2 }
+	unstored := func(f *why.Facts) { f.Stored, f.Last, f.Policy.IsUnstored = nil, 0, true }
+	neverStored := func(f *why.Facts) { f.Stored, f.Last = f.Stored[:1], m0 }
+	emptied := func(f *why.Facts) { f.Stored, f.Last, f.CompleteAfter = nil, 0, m2 }
+	nodeLeft := func(f *why.Facts) { f.Departures = []why.Departure{{Node: "n2", Time: afterNoon(second)}} }
+	aliceConfirmed := func(f *why.Facts) { f.Positions = []why.Position{position("alice", "phone", m1)} }
+
+	for name, test := range map[string]struct {
+		tabs     tabs
+		reads    []records.Read
+		change   func(*why.Facts)
+		outcome  why.Outcome
+		want     string
+		unwanted string
+	}{
+		"not reading":         {tabs: tabs{stalled}, outcome: why.Waiting, want: "is connected, but has not yet read"},
+		"not yet subscribed":  {tabs: tabs{with(stalled, func(r *records.Record) { r.After = records.AfterUnknown })}, outcome: why.Unknown, want: "perhaps had not subscribed yet"},
+		"too slow, then back": {tabs: tabs{slow, resumed(minute, m1)}, outcome: why.Late, want: "The client was connected, but"},
+		"unsubscribed, then back": {
+			tabs: tabs{left("bob", records.Unsubscribed), resumed(minute, m1)}, outcome: why.Late, want: "The client had unsubscribed.",
+		},
+		"the system reports no acknowledgements": {
+			tabs: tabs{with(bob, func(r *records.Record) { r.Unacknowledged = -1 })}, outcome: why.Unconfirmed, want: "operating system does not report",
+		},
+		"the proxy has not acknowledged":       {tabs: tabs{proxied}, outcome: why.Unconfirmed, want: "Sent, but never acknowledged"},
+		"the proxy of one user has not":        {tabs: tabs{alice, proxied}, outcome: why.Unconfirmed, want: "(sent, never acknowledged)"},
+		"sent, although it seems to end early": {tabs: tabs{alice, closed(lost, -second, records.Unsubscribed)}, outcome: why.Unconfirmed},
+		"closed without a reason":              {tabs: tabs{left("bob", "")}, outcome: why.Waiting, want: "ago: for an unknown reason."},
+		"disconnected with a reason":           {tabs: tabs{kicked}, outcome: why.Waiting, want: `ago: disconnected by "ops", reason: "spam".`},
+		"a disconnected user is not counted":   {tabs: tabs{alice, left("bob", "kicked")}, outcome: why.Delivered, want: "Not counted: 1 user"},
+		"the older tab is still open": {
+			tabs: tabs{stalled, closed(tab("bob", -minute, 0), -second, "peer_closed")}, outcome: why.Waiting, want: "is connected, but has not yet read",
+		},
+		"the older tab has ended last": {
+			tabs: tabs{left("bob", "heartbeat_timeout"), closed(tab("bob", -minute, 0), -30*second, "peer_closed")}, outcome: why.Waiting, want: "ago: no heartbeat came",
+		},
+		"a further client has patterns": {
+			tabs: tabs{alice, with(stalled, func(r *records.Record) { r.IsKeyUncertain = true })}, outcome: why.Delivered, want: "is not known, because that client subscribes to patterns",
+		},
+
+		"lost, then refused":                {tabs: tabs{lost, refused}, outcome: why.Unconfirmed, want: "When the client returned, it was refused: its token had expired."},
+		"one user is lost, then refused":    {tabs: tabs{alice, lost, refused}, outcome: why.Unconfirmed, want: "(sent, never acknowledged)"},
+		"one user is connected and refused": {tabs: tabs{alice, stalled, refused}, outcome: why.Waiting, want: "(connected, but does not read)"},
+		"one user filters, then is refused": {
+			tabs: tabs{alice, with(lost, func(r *records.Record) { r.HasFilter = true }), refused}, outcome: why.Unknown, want: "(the records do not say)",
+		},
+		"refused at the user's address": {
+			tabs: tabs{left("bob", "failed"), refusalOf("", minute, records.TokenSignature)}, change: func(f *why.Facts) { f.User = "bob" },
+			outcome: why.Waiting, want: "it was refused, because",
+		},
+		"refused at another address": {
+			tabs:   tabs{left("bob", "failed"), with(refusalOf("", minute, records.TokenSignature), func(r *records.Record) { r.Address = netip.AddrPort{} })},
+			change: func(f *why.Facts) { f.User = "bob" }, outcome: why.Waiting, unwanted: "refused",
+		},
+		"a refused client gets no binary payload": {
+			tabs: tabs{with(refused, func(r *records.Record) { r.Protocol = "centrifuge" })}, change: func(f *why.Facts) { f.Stored[1].IsBinary = true },
+			outcome: why.Waiting, unwanted: "UTF-8",
+		},
+
+		"a read without a user or connection": {reads: readAt("", minute, m0, m1), outcome: why.Waiting, want: "No client has subscribed"},
+		"a read with a slow clock":            {tabs: tabs{bob}, reads: readAt("bob", -second, m0, m1), outcome: why.Delivered, unwanted: "from the history"},
+		"a read on the client's connection": {
+			tabs: tabs{with(tab("", minute, 0), func(r *records.Record) { r.Address = netip.AddrPort{} })}, reads: readAt("", minute, m0, m1),
+			outcome: why.Late, want: "It read the message from the history.", unwanted: "different client",
+		},
+		"a read that stops before the message": {
+			tabs: tabs{alice, closed(stalled, -hour/2, "peer_closed"), tab("bob", hour/2, 0)}, reads: readAt("bob", hour/2, m0, m0), outcome: why.Waiting,
+		},
+
+		"cache, newest message":          {tabs: tabs{resumed(10*second, m2)}, change: newerCache, outcome: why.Delivered, want: "newest message of the cache"},
+		"cache, replaced":                {tabs: tabs{with(tab("bob", -hour, m2), skipped)}, change: newerCache, outcome: why.Delivered, want: "Replaced by a newer message"},
+		"cache, only older ones skipped": {tabs: tabs{with(bob, skipped)}, change: cache, outcome: why.Delivered, unwanted: "Replaced"},
+		"cache, newer one unconfirmed":   {tabs: tabs{with(tab("bob", 2*minute, m2), unacknowledged)}, change: newerCache, outcome: why.Waiting},
+		"cache, nothing sent yet":        {tabs: tabs{resumed(10*second, 0)}, change: cache, outcome: why.Waiting, want: "is connected, but"},
+		"cache, lost and back":           {tabs: tabs{lost, resumed(minute, m1)}, change: cache, outcome: why.Late},
+		"cache, too slow and back":       {tabs: tabs{slow, resumed(minute, m1)}, change: cache, outcome: why.Late},
+
+		"unstored, after a client has left": {tabs: tabs{alice, left("", "failed")}, change: unstored, outcome: why.Delivered, want: "Not counted: 1 client"},
+		"unstored, before the subscription": {
+			tabs: tabs{with(tab("bob", second, m2), func(r *records.Record) { r.From = m1 + 1 })}, change: unstored, outcome: why.NotStored, want: "No such message was stored",
+		},
+		"unstored, and found in another key": {
+			tabs: tabs{tab("bob", -hour, m2)}, change: func(f *why.Facts) { unstored(f); f.SimilarKeys, f.InSimilarKey = []string{"other"}, true }, outcome: why.NeverPushed,
+		},
+		"unstored, so the store has not lost it": {change: func(f *why.Facts) { unstored(f); emptied(f) }, outcome: why.NeverPushed},
+		"a client's own ID proves no push": {
+			tabs: tabs{with(bob, func(r *records.Record) { r.After = m1 })}, change: neverStored, outcome: why.NotStored, want: "No such message was stored",
+		},
+		"a deletion of all messages proves no push": {
+			change: func(f *why.Facts) { neverStored(f); f.Deletions = []why.Deletion{{Time: afterNoon(minute)}} }, outcome: why.NotStored,
+		},
+		"a large deletion before the push": {
+			change: func(f *why.Facts) {
+				f.Stored, f.Deletions = nil, []why.Deletion{{Time: afterNoon(-minute), MayHaveMore: true}}
+			}, outcome: why.Gone, want: "It has expired.",
+		},
+		"a recorded loss": {
+			change: func(f *why.Facts) { emptied(f); f.LostUpTo, f.LossCause = m2, "a failover" }, outcome: why.Gone, want: "within about 1 min of the push: a failover.",
+		},
+		"a loss, and a slow clock": {change: func(f *why.Facts) { emptied(f); f.Now = afterNoon(-minute) }, outcome: why.Gone, want: "may have lost it"},
+
+		"a silent node may have deleted it":        {change: func(f *why.Facts) { f.Stored, f.Missing = nil, []string{"n3"} }, outcome: why.Unknown, want: "has expired, or was deleted"},
+		"a silent node may know the key":           {change: func(f *why.Facts) { f.Stored, f.Last, f.Missing = nil, 0, []string{"n3"} }, outcome: why.Unknown, want: "n3 did not answer"},
+		"another instance has ended before":        {change: func(f *why.Facts) { f.WasShared = afterNoon(-minute).After }, outcome: why.Waiting},
+		"a node has left, and it was sent":         {tabs: tabs{lost}, change: nodeLeft, outcome: why.Unconfirmed, want: "n2 has left"},
+		"records are cut off, and a user lacks it": {tabs: tabs{alice, stalled}, change: func(f *why.Facts) { f.HasMoreRecords = true }, outcome: why.Waiting},
+		"a node has left, and a position is behind": {
+			change: func(f *why.Facts) { nodeLeft(f); f.Positions = []why.Position{position("bob", "phone", m0)} }, outcome: why.Waiting, want: "n2 has left",
+		},
+
+		"a disconnected client can still confirm": {tabs: tabs{kicked}, change: aliceConfirmed, outcome: why.Waiting},
+		"a user without a ban can still confirm": {
+			tabs: tabs{left("bob", "failed")}, change: func(f *why.Facts) { aliceConfirmed(f); f.IsBanned = func(string, int64) bool { return false } }, outcome: why.Waiting,
+		},
+		"a new token has missed nothing": {
+			tabs: tabs{tab("alice", second/2, m1)}, change: func(f *why.Facts) { f.Positions = []why.Position{{Token: 7 << 32, Device: message.DefaultDevice}} }, outcome: why.Delivered,
+		},
+	} {
+		f := why.Facts{Now: afterNoon(hour), Stored: storedMessages(m0, m1), Last: m1, Records: test.tabs, Reads: test.reads}
+		slices.Reverse(f.Records)
+		if test.change != nil {
+			test.change(&f)
+		}
+		a := f.Explain(m1)
+		if a.Outcome != test.outcome || !strings.Contains(a.Text, test.want) || test.unwanted != "" && strings.Contains(a.Text, test.unwanted) {
+			t.Errorf("%s: the answer is %s: %s\nwant %s with %q and without %q", name, a.Outcome, a.Text, test.outcome, test.want, test.unwanted)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"gopush/internal/admin/why"
 	"gopush/internal/gateway/records"
@@ -367,6 +368,15 @@ func TestVariants(t *testing.T) {
 	for _, want := range []string{"user-24", "User-42", "User_24", "User-2", "User-25", "User-241", "Use-24", "Uzer-24", "Userr-24", "Usear-24"} {
 		if !strings.Contains(all, "\n"+want+"\n") {
 			t.Errorf("the variants of User-24 lack %s", want)
+		}
+	}
+}
+
+func TestVariantsAreUTF8(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"café", "a\xff "} {
+		if all := why.Variants(key); !utf8.ValidString(strings.Join(all, "\n")) {
+			t.Errorf("Variants(%q) = %q, want only UTF-8", key, all)
 		}
 	}
 }
