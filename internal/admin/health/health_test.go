@@ -65,3 +65,34 @@ func TestSlowClientsProblemNamesCountAndLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestExpiredCertificateIsReportedAsExpired(t *testing.T) {
+	t.Parallel()
+	m := new(health.Metrics)
+	m.Add(`gopush_certificate_expiry_seconds{of="public"}`, func() float64 { return -60 })
+	found := health.NewWatch(m).Check(time.Unix(1e9, 0))
+	if len(found) != 1 || !strings.Contains(found[0].Text, "for public has expired") {
+		t.Errorf("the problems are %+v, want the expired certificate", found)
+	}
+}
+
+func TestDiskProblemClearsWhenTheFreeSpaceStopsShrinking(t *testing.T) {
+	t.Parallel()
+	free, m := 100e9, new(health.Metrics)
+	m.Add("gopush_store_free_bytes", func() float64 { return free })
+	m.Add("gopush_store_min_free_bytes", func() float64 { return 1e9 })
+	watch, now := health.NewWatch(m), time.Unix(1e9, 0)
+	useFor90Minutes := func(bytesPerMinute float64) (found []health.Problem) {
+		for range 90 {
+			now, free = now.Add(time.Minute), free-bytesPerMinute
+			found = watch.Check(now)
+		}
+		return found
+	}
+	if found := useFor90Minutes(0.5e9); len(found) != 1 || found[0].Code != "disk_full_in_a_day" {
+		t.Errorf("while the disk fills there are %+v, want disk_full_in_a_day", found)
+	}
+	if found := useFor90Minutes(0); len(found) > 0 {
+		t.Errorf("after the disk has stopped filling there are %+v", found)
+	}
+}
