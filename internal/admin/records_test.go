@@ -2,11 +2,14 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
+	"gopush/internal/message"
 )
 
 func TestFewRecordsNeedFewOpenConnections(t *testing.T) {
@@ -73,5 +76,35 @@ func TestWatchersDoNotDisplaceOpenConnections(t *testing.T) {
 	open, err := findOpenConnections(t.Context(), find, recordQuery{Key: "room", Limit: 1})
 	if err != nil || open.lacks(&subscriber.Record) {
 		t.Errorf("found %v, %v; want the subscriber", open.byID, err)
+	}
+}
+
+func TestConnectionsThatCannotBeOpenAreNotSearched(t *testing.T) {
+	t.Parallel()
+	for _, r := range []records.Record{
+		{},
+		{Connection: 1, Refused: 1},
+		{Connection: 1, IsKeyUncertain: true},
+		{Connection: 1, Ended: time.Now()},
+		{Connection: 1, KilledBefore: time.Now()},
+	} {
+		open := openConnections{find: func(context.Context, gateway.Search) ([]gateway.Connection, error) {
+			return nil, errors.New("searched")
+		}}
+		if err := open.readConnectionsOf(t.Context(), []records.Record{r}); err != nil {
+			t.Errorf("for the record %+v, got %v, want no search", r, err)
+		}
+	}
+}
+
+func TestFailedSearchOfOpenConnectionsIsNotRetried(t *testing.T) {
+	t.Parallel()
+	searches := 0
+	find := func(context.Context, gateway.Search) ([]gateway.Connection, error) {
+		searches++
+		return nil, context.DeadlineExceeded
+	}
+	if _, err := findOpenConnections(t.Context(), find, recordQuery{Limit: 1}); !errors.Is(err, message.ErrUnavailable) || searches != 1 {
+		t.Errorf("got %v after %d searches, want %v after one", err, searches, message.ErrUnavailable)
 	}
 }

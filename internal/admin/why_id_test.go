@@ -21,3 +21,12 @@ func TestWhyRefusesIDWhoseTimeDoesNotFitJSON(t *testing.T) {
 		}
 	}
 }
+
+func TestWhyRefusesIDWithBefore(t *testing.T) {
+	t.Parallel()
+	e := &explainer{cfg: &Config{Settings: func() Settings { return Settings{MaxKeyBytes: 255} }}}
+	_, err := e.serveWhy(httptest.NewRequest(http.MethodGet, "/v1/why?key=k&id=1-0&before=2-0", nil))
+	if refusal, ok := errors.AsType[*web.Error](err); !ok || !strings.Contains(refusal.Message, "cannot be combined") {
+		t.Errorf("got %v, want a refusal of the combination", err)
+	}
+}

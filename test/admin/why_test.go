@@ -2,6 +2,7 @@ package admin
 
 import (
 	"encoding/json"
+	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -299,4 +300,27 @@ func TestWhyBehindProxy(t *testing.T) {
 	// When the client resumes after the message's ID, it proves that it has received the message.
 	n.SubscribeFrom("127.0.0.2", "k", "", numericID(t, id))
 	n.ExpectWhy("k", id, "delivered")
+}
+
+func TestWhyListsNoRemovedMessageFromBeforeTheRecords(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--records-keep", "0")
+	for _, id := range []string{n.PushID("k", "1", ""), n.PushID("k", "2", "")} {
+		testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/k/messages?id="+id), "")
+		if a := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/why?key=k"), ""); a.Status != http.StatusOK || strings.Contains(a.Body, id) {
+			t.Errorf("the list is %d %s, want it without the deleted message %s", a.Status, a.Body, id)
+		}
+	}
+}
+
+func TestWhySuggestsSimilarKeysWithoutStoredMessages(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	n.Subscribe("room-2")
+	id := n.PushID("room-3", "1", "")
+	testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/room-3/messages?id="+id), "")
+	a := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/why?key=room-1&id="+id), "")
+	if want := `"similar":["room-3","room-2"]`; !strings.Contains(a.Body, want) {
+		t.Errorf("the answer is %s, want %s", a.Body, want)
+	}
 }
