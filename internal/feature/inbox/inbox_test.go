@@ -1,6 +1,7 @@
 package inbox
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/message/grant"
 	"gopush/internal/store"
+	"gopush/internal/store/memory"
 )
 
 func (f *fixture) expectChange(key string, c Change, want error) {
@@ -50,6 +52,22 @@ func TestInboxReachesMessagesBeyondTheCountedOnes(t *testing.T) {
 	if page := f.expectInbox(Query{Before: new(ID(8))}, 7, 4, 3, 2); page.Unread != 9999 || !page.MoreUnread {
 		t.Errorf("the counts are %+v, want more than 9999 unread messages", page.State)
 	}
+}
+
+func TestLongSearchContinuesOnTheNextPage(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, make([]string, 2*fullCount+maxPageHeads)...)
+	f.expectChange("k", Change{Mark: "archived", IDs: []ID{1}}, nil)
+	page, err := f.service.Inbox(t.Context(), grant.ForBackend("k"), device("ann", ""), Query{View: "archived"})
+	if len(page.Messages) > 0 || page.Next == "" || err != nil {
+		t.Errorf("the first page is %+v, %v; want an empty page with a successor", page, err)
+	}
+}
+
+func TestIDThatWasNeverIssuedCannotBeSeen(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, "")
+	f.expectChange("k", Change{Seen: new(ID(2))}, message.ErrNotIssued)
 }
 
 func TestLongPageHasALimit(t *testing.T) {
@@ -99,6 +117,65 @@ func TestLimitOfMarksDropsOnlyUselessOnes(t *testing.T) {
 	f.isFull.Store(true)
 	f.expectChange("k", Change{Seen: new(ID(1))}, positions.ErrNoRoom)
 	f.expectChange("k", Change{Mute: new(Mute(0))}, nil)
+}
+
+func TestLimitOfMarksKeepsThoseThatMakeOwnMessagesUnread(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, slices.Repeat([]string{"ann"}, positions.MaxMarks+1)...)
+	var ids []ID
+	for id := range ID(positions.MaxMarks) {
+		ids = append(ids, id+1)
+	}
+	for part := range slices.Chunk(ids, maxInboxMessages) {
+		f.expectChange("k", Change{Mark: "unread", IDs: part}, nil)
+	}
+	more := Change{Mark: "unread", IDs: []ID{positions.MaxMarks + 1}}
+	f.expectChange("k", more, positions.ErrTooManyMarks)
+
+	if _, err := f.memory.Delete(t.Context(), "k", 1); err != nil {
+		t.Fatal(err)
+	}
+	f.expectChange("k", more, nil)
+}
+
+func TestChangeOfMissingMessagesNeedsNoRoom(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, "")
+	f.isFull.Store(true)
+	f.expectChange("k", Change{Mark: "archived", IDs: []ID{2}}, nil)
+}
+
+// unreadableKeys is a store that cannot describe its keys.
+type unreadableKeys struct{ store.Backend }
+
+func (unreadableKeys) Info(context.Context, string) (store.Info, error) {
+	return store.Info{}, store.ErrUnavailable
+}
+
+func TestUnreadableInboxIsNotShownAsEmpty(t *testing.T) {
+	f := newFixture(t)
+	s := newService(unreadableKeys{f.memory}, f.now, &f.isFull, positions.Limits{Keep: testKeep})
+	if page, err := s.Inbox(t.Context(), grant.ForBackend("k"), device("ann", ""), Query{}); !errors.Is(err, store.ErrUnavailable) {
+		t.Errorf("Inbox() = %+v, %v; want %v", page, err, store.ErrUnavailable)
+	}
+}
+
+// deletingStore deletes the message 2 after each read.
+type deletingStore struct{ *memory.Store }
+
+func (s deletingStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	found, err := s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
+	if err == nil {
+		_, err = s.Delete(ctx, key, 2)
+	}
+	return found, err
+}
+
+func TestPageLeavesOutAMessageThatIsDeletedMeanwhile(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, "", "", "")
+	f.service = newService(deletingStore{f.memory}, f.now, &f.isFull, positions.Limits{Keep: testKeep})
+	f.expectInbox(Query{}, 3, 1)
 }
 
 func TestMarksLastWhileTheyAreUsed(t *testing.T) {
