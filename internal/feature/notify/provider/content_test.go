@@ -81,3 +81,32 @@ func TestBackgroundPushHasALowPriority(t *testing.T) {
 		t.Errorf("the priority is %q, want 5", priority)
 	}
 }
+
+func TestOverlongLinkIsLeftOut(t *testing.T) {
+	t.Parallel()
+	f := start(t, "ios")
+	for size, want := range map[int]bool{1024: true, 1025: false} {
+		got := f.deliver(t, notification(`{"url":"`+strings.Repeat("u", size)+`"}`, ""))
+		if hasLink := strings.Contains(got.JSON, `"url"`); hasLink != want {
+			t.Errorf("a link of %d bytes is sent: %v, want %v", size, hasLink, want)
+		}
+	}
+}
+
+func TestKeyThatLeavesNoRoomIsRefused(t *testing.T) {
+	forEachService(t, func(t *testing.T, f *fixture) {
+		n := notification("text", "")
+		n.Message.Key = strings.Repeat("k", 5000)
+		if a := f.send(t, n); a.Outcome != provider.Refused || !strings.Contains(a.Err.Error(), "key is too long") {
+			t.Errorf("the answer is %+v, want a refusal because of the key", a)
+		}
+	})
+}
+
+func TestFieldsWithABinaryValueKeepTheirTitle(t *testing.T) {
+	t.Parallel()
+	fields := message.AppendFields(nil, [][]byte{[]byte("title"), []byte("A"), []byte("image"), {0xff}})
+	if got := provider.Headline(&message.Message{Form: message.Fields, Payload: fields}); got != "A" {
+		t.Errorf("the headline is %q, want A", got)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -44,5 +45,23 @@ func TestUrgentRequestsDoNotWaitForExposBusyConnections(t *testing.T) {
 				t.Fatalf("a request with the priority %d waits for less urgent ones", priority)
 			}
 		}
+	}
+}
+
+func TestExpoErrorOutweighsItsReceipts(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+		io.WriteString(w, `{"data":{"a":{"status":"ok"}},"errors":[{"code":"UNAUTHORIZED"}]}`)
+	}))
+	defer server.Close()
+	app, err := NewApp(Config{Service: "expo", URL: server.URL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	if answers, err := app.Receipts(ctx, []string{"a"}); len(answers) > 0 || err == nil || !strings.Contains(err.Error(), "UNAUTHORIZED") {
+		t.Errorf("Receipts() = %v, %v; want only the error", answers, err)
 	}
 }

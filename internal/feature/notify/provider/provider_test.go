@@ -200,6 +200,7 @@ func TestAnswersFollowEachServicesRules(t *testing.T) {
 		"expo": {
 			{200, "DeviceNotRegistered", provider.Gone, 0},
 			{200, "MessageTooBig", provider.Refused, 0},
+			{200, "InvalidDataKey", provider.Refused, 0},
 			{200, "MessageRateExceeded", provider.Failed, 0},
 			{200, "InvalidCredentials", provider.Failed, 15 * time.Minute},
 			{429, "TOO_MANY_REQUESTS", provider.Failed, 0},
@@ -270,4 +271,24 @@ func TestTokensAreNormalized(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestExpoRefusalOfTheAccessTokenNamesTheRemedy(t *testing.T) {
+	t.Parallel()
+	f := start(t, "expo")
+	f.Fail(f.token, http.StatusForbidden, "UNAUTHORIZED")
+	if a := f.send(t, notification("text", "")); a.Outcome != provider.Failed || !strings.Contains(a.Remedy, "access token") {
+		t.Errorf("the answer is %+v, want a failure whose remedy names the access token", a)
+	}
+}
+
+func TestOnlyExpoTicketsHaveReceipts(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for name, tickets := range map[string][]string{"ios": {"a"}, "expo": nil} {
+		if answers, err := start(t, name).app.Receipts(ctx, tickets); len(answers) > 0 || err != nil {
+			t.Errorf("%s: Receipts(%q) = %v, %v; want nothing", name, tickets, answers, err)
+		}
+	}
 }

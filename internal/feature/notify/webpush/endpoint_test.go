@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -107,5 +108,14 @@ func TestClientChecksAddressAndCertificateAndFollowsNoRedirect(t *testing.T) {
 	}
 	if a := send(pushService{mayBePrivate: true}, roots); a.Outcome != provider.Refused || requests.Load() != 1 {
 		t.Errorf("a service that redirects has got %d requests: %v", requests.Load(), a.Err)
+	}
+}
+
+func TestGoogleEndpointsCountAsFCM(t *testing.T) {
+	t.Parallel()
+	for host, want := range map[string]bool{"fcm.googleapis.com": true, "jmt17.google.com": true, "notgoogle.com": false} {
+		if got := isFCM(&url.URL{Host: host, Path: "/wp/a"}); got != want {
+			t.Errorf("isFCM(%s) = %v, want %v", host, got, want)
+		}
 	}
 }
