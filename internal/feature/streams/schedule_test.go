@@ -131,3 +131,26 @@ func runScheduler(ctx context.Context, s *streams.Scheduler, items store.Items, 
 	s.Serve(runner, checker)
 	runner.Run(ctx)
 }
+
+func TestDamagedEntriesOfTheScheduleAreDropped(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		items := memory.New(memory.Config{})
+		defer items.Close()
+		s := streams.NewScheduler(streams.SchedulerConfig{Items: items, Nodes: peers.Single{Name: "n1"}, Timeout: time.Second, Now: time.Now})
+		damaged := store.Item{Set: "streams:due", Name: jobs.Millis.Prefix(time.Now()) + "k", Value: []byte{0xff}}
+		if err := errors.Join(items.PutItems(t.Context(), []store.Item{damaged}), s.Add(t.Context(), "", time.Now())); err != nil {
+			t.Fatal(err)
+		}
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		runScheduler(ctx, s, items, checkFunc(func(key string) (streams.State, time.Time, error) {
+			t.Errorf("the key %q was checked", key)
+			return streams.State{}, time.Time{}, nil
+		}))
+		if left, err := items.CountItems(t.Context(), damaged.Set); left != 0 || err != nil {
+			t.Errorf("the schedule has %d entries, %v; want none", left, err)
+		}
+	})
+}
