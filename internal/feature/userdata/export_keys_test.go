@@ -2,15 +2,20 @@ package userdata
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"net/http/httptest"
+	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"gopush/internal/feature/jobs"
 	"gopush/internal/feature/notify"
 	"gopush/internal/feature/notify/wake"
+	"gopush/internal/feature/outbox"
 	"gopush/internal/message"
 	"gopush/internal/peers"
 	"gopush/internal/store"
@@ -87,5 +92,56 @@ func TestExportReadsAShortKeyOnce(t *testing.T) {
 	}
 	if s.reads > short+10 {
 		t.Errorf("the export of %d short keys took %d reads, want about one for each", short, s.reads)
+	}
+}
+
+// brokenStore is a countingStore that cannot read the messages of the key "broken".
+type brokenStore struct{ countingStore }
+
+func (s *brokenStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	if key == "broken" {
+		return []message.Message{{ID: 2}}, message.ErrUnavailable
+	}
+	return s.countingStore.Range(ctx, key, from, to, reverse, limit, maxBytes)
+}
+
+func TestExportStopsAtAKeyThatCannotBeRead(t *testing.T) {
+	t.Parallel()
+	items := memory.New(memory.Config{})
+	defer items.Close()
+	skip := store.Item{Set: notify.SetOf("results", "broken"), Name: "broken\x00\xff\x00\x00\x00\x00\x00\x00\x00\x02"}
+	if err := items.PutItems(t.Context(), []store.Item{skip}); err != nil {
+		t.Fatal(err)
+	}
+	s := &brokenStore{countingStore{Items: items}}
+	runner := jobs.New(jobs.Config{Items: items, Nodes: peers.Single{Name: "n1"}, Log: slog.New(slog.DiscardHandler)})
+	e := export{
+		Config: &Config{Keys: s, Wake: wake.New(wake.Config{Store: s, StoreTimeout: time.Minute, Jobs: runner})},
+		write:  func(l line) error { t.Errorf("the export goes on with %+v", l); return nil },
+	}
+	if err := e.writeKeys(t.Context(), []string{"broken", "next"}); !errors.Is(err, message.ErrUnavailable) {
+		t.Errorf("the export ends with %v, want %v", err, message.ErrUnavailable)
+	}
+}
+
+func TestOutboxRowIsExportedAsTextIfPossible(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		payload, field string
+		want           any
+	}{{"é", "text", "é"}, {"\xff", "base64", []byte("\xff")}} {
+		var got object
+		e := export{write: func(l line) error { got, _ = l.Data.(object); return nil }}
+		if err := e.writeOutboxRow(&outbox.ExportedRow{Payload: []byte(test.payload)}); err != nil || !reflect.DeepEqual(got[test.field], test.want) {
+			t.Errorf("the payload %q is exported as %v, %v; want it in the field %s", test.payload, got, err, test.field)
+		}
+	}
+}
+
+func TestExportSendsNothingAfterItsAPIKeyIsWithdrawn(t *testing.T) {
+	t.Parallel()
+	body := responseBody{w: httptest.NewRecorder(), isAllowed: func() bool { return false }}
+	if n, err := body.Write([]byte("x")); n != 0 || err == nil || !strings.Contains(err.Error(), "withdrawn") {
+		t.Errorf("Write() = %d, %v; want an error about the API key", n, err)
 	}
 }
