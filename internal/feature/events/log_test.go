@@ -97,3 +97,13 @@ func BenchmarkAppend100000(b *testing.B) {
 		}
 	}
 }
+
+func TestDetailsLeaveOutLargeTags(t *testing.T) {
+	t.Parallel()
+	for size, want := range map[int]int{10: 1, 3000: 0} {
+		m := message.Message{Meta: &message.Meta{Tags: map[string]string{"a": strings.Repeat("x", size)}}}
+		if got := len(events.Describe(&m).Tags); got != want {
+			t.Errorf("with a tag of %d bytes, the details have %d tags, want %d", size, got, want)
+		}
+	}
+}
