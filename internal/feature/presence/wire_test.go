@@ -27,3 +27,11 @@ func FuzzApplyAnswer(f *testing.F) {
 		}
 	})
 }
+
+func TestPageNamesTheNodesThatDidNotAnswer(t *testing.T) {
+	t.Parallel()
+	const want = `{"clients":[],"num_clients":0,"num_users":0,"missing":["n2"]}`
+	if got, err := (pageResponse{Missing: []string{"n2"}}).MarshalJSON(); string(got) != want || err != nil {
+		t.Errorf("the page is %s, %v; want %s", got, err, want)
+	}
+}
