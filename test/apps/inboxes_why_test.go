@@ -2,6 +2,7 @@ package apps
 
 import (
 	"cmp"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -259,4 +260,28 @@ func TestWhyDoesNotTakeAnEnrolmentForReading(t *testing.T) {
 	expect("news:all", pushAndMark("news:all"), true)
 	expect("news:all", old, false)
 	expect("inbox:%23ada", pushAndMark("inbox:%23ada"), true)
+}
+
+func TestReportAboutAUserSaysWhenItIsIncomplete(t *testing.T) {
+	t.Parallel()
+	a := startPersonalApp(t)
+	for _, key := range []string{"inbox:a%23whole", "inbox:a%23two", "inbox:b%23two", "inbox:a%23older", "inbox:a%23older"} {
+		a.Push(key, "1", "")
+	}
+	for i := range 21 {
+		a.enrol("reader", fmt.Sprint("news:", i))
+	}
+	var inboxes []string
+	for i := range 101 {
+		inboxes = append(inboxes, fmt.Sprintf(`"inbox:%d#many"`, i))
+	}
+	a.admin("POST", "/v1/push", `{"messages":[{"keys":[`+strings.Join(inboxes, ",")+`],"payload":1}]}`, "")
+	for user, limit := range map[string]string{"two": "1", "older": "1", "reader": "1", "many": "1000"} {
+		a.admin("GET", "/v1/users/"+user+"/notifications?limit="+limit, "", `"more":true`)
+	}
+
+	a.enrol("whole", "inbox:a#two")
+	if got := a.admin("GET", "/v1/users/whole/notifications?limit=1", "", "inbox:a#whole"); strings.Contains(got, `"more"`) || strings.Contains(got, "#two") {
+		t.Errorf("the report is %s, want a complete one without the inbox of another user", got)
+	}
 }

@@ -81,6 +81,7 @@ func TestPresenceListsSubscribersOfAllProtocolsInPages(t *testing.T) {
 
 	expectPresenceError(t, askPresence(n, "other", ""), http.StatusConflict, `"no_presence"`)
 	expectPresenceError(t, askPresence(n, presenceRoom, "?limit=0"), http.StatusBadRequest, "limit is a number")
+	expectPresenceError(t, askPresence(n, presenceRoom, "?limit=1001"), http.StatusBadRequest, "limit is a number")
 	expectPresenceError(t, askPresence(n, presenceRoom, "?user=ann"), http.StatusBadRequest, "unknown parameter")
 }
 

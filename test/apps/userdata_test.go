@@ -97,7 +97,7 @@ func TestExportHasTheDataOfOneUserAndNoSecrets(t *testing.T) {
 // An erasure deletes these pushes, although it keeps the messages of their key.
 func TestExportHasTheSchedulesOfAKeyThatIsOnlyReserved(t *testing.T) {
 	t.Parallel()
-	a := &personalApp{Node: testkit.StartNode(t, "--namespace", `[{"prefix":"orders:","subscribe":"users"}]`)}
+	a := &personalApp{Node: testkit.StartNode(t, "--namespace", `[{"prefix":"orders:","subscribe":"users"},{"prefix":"open:","subscribe":"users","subscribe_markers":"$"}]`)}
 	for _, key := range []string{"orders:%23ada", "orders:%23ada,ben"} {
 		a.admin("POST", "/v1/push/"+key+"?delay=3600&schedule=reminder", "1", "")
 	}
@@ -105,7 +105,31 @@ func TestExportHasTheSchedulesOfAKeyThatIsOnlyReserved(t *testing.T) {
 		t.Errorf("the export is not that of only the user's push:\n%s", got)
 	}
 	a.admin("DELETE", "/v1/keys/orders:%23ada/scheduled", "", "")
-	a.admin("GET", "/v1/users/ada/export", "", `"cancelled","key":"orders:#ada"`)
+	a.admin("POST", "/v1/push/open:%23ada?delay=3600&schedule=reminder", "1", "")
+	a.admin("DELETE", "/v1/keys/open:%23ada/scheduled", "", "")
+	if got := a.export("ada"); !strings.Contains(got, `"cancelled","key":"orders:#ada"`) || strings.Contains(got, "open:") {
+		t.Errorf("the export does not have only the user's cancelled push:\n%s", got)
+	}
+}
+
+func TestExportHasUnreadMarksAndOneHeadingForALongStream(t *testing.T) {
+	t.Parallel()
+	a := startPersonalApp(t)
+	id := a.PushID("inbox:%23ada", "1", "")
+	a.admin("POST", "/v1/keys/inbox:%23ada/inbox?user=ada", `{"mark":"unread","ids":["`+id+`"]}`, "")
+	const chunks = 10
+	chunk := `"` + strings.Repeat("x", 30_000) + `"`
+	a.putStream("answer:1#ada", chunk)
+	for range chunks - 1 {
+		testkit.DoHTTP(t, "POST", a.AdminURL("/v1/stream/answer:1%23ada"), chunk, "Content-Type", "application/json")
+	}
+
+	export := a.export("ada")
+	for text, want := range map[string]int{`"unread":["` + id: 1, `"stream","key":"answer:`: 1, `"message","key":"answer:`: chunks} {
+		if got := strings.Count(export, text); got != want {
+			t.Errorf("the export has %s %d times, want %d", text, got, want)
+		}
+	}
 }
 
 // The test limits the bytes that a shared store sends. With -v, it also prints the times.
