@@ -18,6 +18,7 @@ func FuzzParseSingle(f *testing.F) {
 	for _, members := range []string{
 		``, `"payload": null `, `"payload":[1, 2]`, `"payload":1,"key":"a"`, `"payload":1},{"payload":2`, `"key":"a,b","payload":1`,
 		`"key":"\u0061","payload":1`, `"key":","payload":1`, `"expire":1,"expire":null,"payload":"ä"`, `"expire":-1,"payload":1`,
+		`"key":a","payload":1`, `"key":"a"b","payload":1`, "\"key\":\"a\tb\",\"payload\":1",
 	} {
 		f.Add([]byte(`{"messages":[{` + members + `}]}`))
 	}

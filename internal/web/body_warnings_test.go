@@ -1,6 +1,7 @@
 package web
 
 import (
+	"strings"
 	"testing"
 	"unicode/utf8"
 
@@ -20,5 +21,13 @@ func TestOnlyCompactJSONInUTF8IsMarked(t *testing.T) {
 		if p.Compact != want || (warning != nil) != (payload == `{"a":1`) {
 			t.Errorf("inspectPayload(%q) set Compact to %v, and warned %v", payload, p.Compact, warning)
 		}
+	}
+}
+
+func TestDeepJSONIsNotCalledInvalid(t *testing.T) {
+	t.Parallel()
+	deep := strings.Repeat(`{"a":`, message.MaxDepth+1) + "1" + strings.Repeat("}", message.MaxDepth+1)
+	if got := inspectPayload(&message.Push{Payload: []byte(deep), Text: true}, nil); got != errDeepJSON {
+		t.Errorf("the warning is %v, want %v", got, errDeepJSON)
 	}
 }

@@ -95,3 +95,14 @@ func TestConsoleIsSmall(t *testing.T) {
 		t.Errorf("the files of the console have %d bytes (%v), at most %d are allowed", size, err, maxBytes)
 	}
 }
+
+func TestPublicConsoleRedirectsOnlyReads(t *testing.T) {
+	t.Parallel()
+	h := web.PublicConsole(newFakeNode().Config, nil, http.NotFoundHandler())
+	for method, want := range map[string]int{"GET": 302, "HEAD": 302, "POST": 404} {
+		w := doRequest(h, method, "/console", "")
+		if to := w.Header().Get("Location"); w.Code != want || (to == "./console/") != (want == 302) {
+			t.Errorf("%s /console = %d to %q, want %d", method, w.Code, to, want)
+		}
+	}
+}

@@ -55,3 +55,13 @@ func TestCORS(t *testing.T) {
 		})
 	}
 }
+
+// A proxy may remove Origin from a preflight request, which must not subscribe then.
+func TestOptionsWithoutOriginDoesNotOpenStream(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode()
+	n.Streams = []web.Route{{Pattern: "GET /events", Serve: func(http.ResponseWriter, *http.Request) error { return nil }}}
+	if w := doRequest(web.Public(n.Config), "OPTIONS", "/events", ""); w.Code != http.StatusNoContent {
+		t.Errorf("OPTIONS /events = %d, want 204", w.Code)
+	}
+}

@@ -14,9 +14,11 @@ import (
 func TestLegacyPush(t *testing.T) {
 	t.Parallel()
 	const private = "/1/admin/push/private?key=k1&expire=60"
+	deep := strings.Repeat("[", message.MaxDepth+1) + strings.Repeat("]", message.MaxDepth+1)
 	tests := []struct{ name, target, body, want, pushed string }{
 		{"JSON is kept as it was sent", private, ` {"a" : 1}` + "\n", `{"ret":0}`, "k1 1m0s  {\"a\" : 1}\n"},
 		{"a number", private, `1`, `{"ret":0}`, "k1 1m0s 1"},
+		{"deeper than other paths accept as JSON", private, deep, `{"ret":0}`, "k1 1m0s " + deep},
 		{"an old path", "/admin/push?key=k1&expire=60", `null`, `{"ret":0}`, "k1 1m0s null"},
 		{"unstored", "/1/admin/push/private?key=k1&expire=0", `[]`, `{"ret":0}`, "k1 0s []"},
 		{"the longest expire", "/1/admin/push/private?key=k1&expire=4294967295", `[]`, `{"ret":0}`, "k1 1193046h28m15s []"},

@@ -2,6 +2,7 @@ package web_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"gopush/internal/base/fair"
 	"gopush/internal/message"
 	"gopush/internal/web"
 )
@@ -254,6 +256,61 @@ func TestLongHistoryIsPaddedIfMessageExpires(t *testing.T) {
 	want := fmt.Sprintf(`{"data":{"msgs":[{"msg":%s,"mid":%d,"gid":0},{"msg":%s,"mid":%d,"gid":0}`, p[1], firstID+4, p[2], firstID+8)
 	want += strings.Repeat(" ", len(fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0},`, p[0], firstID))) + `]},"ret":0}`
 	wantResponse(t, w, "GET messages while one expires", 200, want)
+}
+
+func TestLongHistoryReportsFailureOfLaterPage(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode()
+	n.keys.put(t, "k1", "1", "2")
+	n.keys.maxPerRange = 1
+	n.keys.beforeRange = func(reads int) {
+		if reads == 2 {
+			n.keys.err = message.ErrUnavailable
+		}
+	}
+	wantResponse(t, doRequest(web.Public(n.Config), "GET", "/1/msg/get?k=k1&m=0", ""), "GET messages", 200, `{"ret":65535}`)
+}
+
+func TestLongHistoryReportsGapInFirstPage(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode()
+	n.keys.stored["k1"] = []message.Message{{ID: 8, Prev: 4}, {ID: 12, Prev: 8}}
+	n.keys.maxPerRange = 1
+	if w := doRequest(web.Public(n.Config), "GET", "/1/msg/get?k=k1&m=0", ""); w.Header().Get("Gopush-Gap") == "" {
+		t.Errorf("GET messages has the headers %v, want Gopush-Gap", w.Header())
+	}
+}
+
+// messageProcess is a server of gopush-cluster that has one stored message.
+type messageProcess struct{ web.LegacyMessages }
+
+func (messageProcess) StoredID(id int64) int64 { return id }
+
+func (messageProcess) ReadFromMessageProcesses(context.Context, string, int64) ([]message.Message, error) {
+	return []message.Message{{ID: 4, Payload: []byte("1")}}, nil
+}
+
+func TestHistoryOfSharedStoreIncludesLegacyMessages(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode()
+	n.Excerpts, n.LegacyMessages = &fakeExcerpts{{Complete: true}}, messageProcess{}
+	w := doRequest(web.Public(n.Config), "GET", "/1/msg/get?k=k1&m=0", "")
+	wantResponse(t, w, "GET messages", 200, `{"data":{"msgs":[{"msg":1,"mid":4,"gid":0}]},"ret":0}`)
+}
+
+func TestCallerThatLeavesWhileHistoryWaitsIsNotLoggedAsError(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode()
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	n.ReserveRead = func(context.Context, fair.Address, string, int) (context.Context, func(), error) {
+		leave()
+		return nil, nil, ctx.Err()
+	}
+	web.Public(n.Config).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/1/msg/get?k=k1&m=0", nil))
+	if log := n.log.String(); !strings.Contains(log, "reason=gone") {
+		t.Errorf("logged %q, want the reason gone", log)
+	}
 }
 
 func TestHistoryFailureAbortsResponse(t *testing.T) {

@@ -34,6 +34,10 @@ func TestTextIsDecodedOrRefused(t *testing.T) {
 		"a mark that is bytes":                 {"application/octet-stream", "\ufeffa", "\ufeffa", "", false},
 		"bytes with a charset":                 {"application/x-protobuf; charset=UTF-8", "\xff", "\xff", "", false},
 		"a form of curl -F":                    {"multipart/form-data; boundary=x", "--x\r\n\r\nhi\r\n--x--", "", "bad_body: the body is a form", false},
+		"a form's type without a boundary":     {"multipart/form-data", "hi", "hi", "", false},
+		"XML in Latin-1":                       {"application/xml; charset=iso-8859-1", "\xe9", "é", "", false},
+		"a script in Latin-1":                  {"application/javascript; charset=iso-8859-1", "\xe9", "é", "", false},
+		"YAML in Latin-1":                      {"application/yaml; charset=iso-8859-1", "\xe9", "é", "", false},
 		"an image":                             {"image/png", "\x89PNG", "\x89PNG", "", false},
 		"text":                                 {"text/plain", "Grüße", "Grüße", "", false},
 		"text with a mark":                     {"text/plain;charset=UTF-8", "\ufeffGrüße", "Grüße", "", false},
@@ -89,6 +93,13 @@ func TestSizeLimitAppliesToDecodedText(t *testing.T) {
 	if w.Code != 413 || len(n.keys.pushed) > 0 {
 		t.Errorf("%d bytes that are three times as many in UTF-8: %d %s, want 413", maxBytes, w.Code, w.Body)
 	}
+}
+
+func TestSizeLimitAppliesToDecodedJSON(t *testing.T) {
+	t.Parallel()
+	h := loopback.admin(newFakeNode().withTokens(t).Config)
+	w := doRequest(h, "POST", "/v1/keys/k1/tokens", `{"token":"`+strings.Repeat("\x80", 2000)+`"}`, "Content-Type: application/json; charset=windows-1252")
+	wantError(t, w, "POST of a body that is three times as large in UTF-8", 413, "too_large", "4096")
 }
 
 // The error for a body that is not a batch shows the expected format.

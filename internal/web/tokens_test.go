@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/access/auth"
 	"gopush/internal/web"
 )
 
@@ -101,6 +102,23 @@ func TestTokensWithoutAuth(t *testing.T) {
 	h := loopback.admin(newFakeNode().Config)
 	for _, method := range []string{"POST", "DELETE"} {
 		wantError(t, doRequest(h, method, "/v1/keys/k1/tokens", ""), method+" tokens with auth = none", 409, "auth_none", `auth = \"token\"`)
+	}
+}
+
+// A key that anyone may read can still have tokens with a user, and revoking one is idempotent.
+func TestOpenKeyRevokesOnlyTokensWithUser(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode().withTokens(t)
+	n.settings.Access = &auth.Access{Namespaces: n.settings.Namespaces, OpenByDefault: true}
+	h := loopback.admin(n.Config)
+	wantError(t, doRequest(h, "DELETE", "/v1/keys/k2/tokens", ""), "DELETE without any tokens", 409, "auth_none")
+
+	token, _, err := n.Tokens.RegisterForUser(t.Context(), "k2", "ada", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`{"closed":3,"revoked":1}`, `{"closed":3,"revoked":0}`} {
+		wantResponse(t, doRequest(h, "DELETE", "/v1/keys/k2/tokens", `{"token":"`+token+`"}`), "DELETE a user's token", 200, want)
 	}
 }
 
