@@ -31,6 +31,7 @@ func TestSignToken(t *testing.T) {
 	equal(t, "publishing without a key fails", fails(p.SignToken("42", client.AllowPublish())), true)
 	equal(t, "no lifetime fails", fails(p.SignToken("42", client.ValidFor(0))), true)
 	equal(t, "an invalid user fails", fails(p.SignToken("\xff")), true)
+	equal(t, "an anonymous user fails", fails(p.SignToken("")), false)
 	equal(t, "no secret fails", fails(must(client.NewPublisher(client.PublisherConfig{})).SignToken("42")), true)
 }
 

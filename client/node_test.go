@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"reflect"
 	"strings"
@@ -24,6 +25,17 @@ func start(t *testing.T, settings ...string) *gopushtest.Node {
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// newSimulatedPublisher returns a Publisher without retries, whose requests go to serve without a
+// network. So it also works in simulated time.
+func newSimulatedPublisher(serve http.HandlerFunc) *client.Publisher {
+	transport := roundTripper(func(r *http.Request) (*http.Response, error) {
+		w := httptest.NewRecorder()
+		serve(w, r)
+		return w.Result(), nil
+	})
+	return must(client.NewPublisher(client.PublisherConfig{HTTPClient: &http.Client{Transport: transport}, RetryFor: -1, Share: new(true)}))
+}
 
 // observe returns a Publisher for the public API of n. It calls see after each request, and loses
 // the response if see returns an error.

@@ -32,6 +32,13 @@ func TestVariablesMayHaveLineEndsAndQuotationMarks(t *testing.T) {
 	}
 }
 
+func TestVariablesKeepInnerQuotationMarks(t *testing.T) {
+	for _, secret := range []string{`a"b"`, `"a"b`} {
+		t.Setenv("GOPUSH_API_KEY", secret)
+		equal(t, "the API key", client.FromEnv().APIKey, secret)
+	}
+}
+
 func acknowledge(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, receiptJSON) }
 
 func TestPublisherReusesConnectionsUntilItIsCollected(t *testing.T) {

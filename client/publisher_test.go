@@ -236,6 +236,9 @@ func TestBadKeysAreNotSent(t *testing.T) {
 	t.Parallel()
 	p := newTestPublisher(t, "", func(http.ResponseWriter, *http.Request) { t.Error("a call was made") })
 	for _, key := range []string{"", "a\nb", "\xff", strings.Repeat("k", 256)} {
+		if _, err := p.Inbox(key, "ada").Unmute(t.Context()); err == nil || !strings.Contains(err.Error(), "bad key") {
+			t.Errorf("Unmute(%.10q) = %v, want a bad key", key, err)
+		}
 		if _, err := p.Push(t.Context(), key, nil); err == nil || !strings.Contains(err.Error(), "bad key") {
 			t.Errorf("Push(%.10q) = %v, want a bad key", key, err)
 		}
@@ -243,6 +246,32 @@ func TestBadKeysAreNotSent(t *testing.T) {
 			t.Errorf("PushAll(%.10q) = %v, want a bad key", key, err)
 		}
 	}
+}
+
+func TestPushRefusesColonInNameOfTag(t *testing.T) {
+	t.Parallel()
+	_, err := newSimulatedPublisher(acknowledge).Push(t.Context(), "k", nil, client.Tags(map[string]string{"a:b": "c"}))
+	if err == nil || !strings.Contains(err.Error(), "has a colon") {
+		t.Errorf("Push = %v, want an error about the colon", err)
+	}
+}
+
+func TestListRejectsMalformedPage(t *testing.T) {
+	t.Parallel()
+	p := newSimulatedPublisher(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"phones":1,"next":""}`) })
+	var last error
+	for _, err := range p.Phones(t.Context(), "ada") {
+		last = err
+	}
+	if last == nil || !strings.Contains(last.Error(), "not the gopush protocol") {
+		t.Errorf("Phones ends with %v, want an error about the protocol", last)
+	}
+}
+
+func TestMarkingNoMessagesReturnsTheCounts(t *testing.T) {
+	t.Parallel()
+	p := newSimulatedPublisher(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"unseen":2}`) })
+	equal(t, "unseen messages", must(p.Inbox("k", "ada").Mark(t.Context(), client.AsRead)).Unseen, 2)
 }
 
 func TestNewPublisherRejectsInvalidAddress(t *testing.T) {

@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -137,10 +138,18 @@ func TestSharingFollowsTheConfiguration(t *testing.T) {
 func TestOtherCallsSendTheGatheredGroup(t *testing.T) {
 	t.Parallel()
 	for name, call := range map[string]func(context.Context, *client.Publisher){
-		"a batch":          func(ctx context.Context, p *client.Publisher) { p.PushAll(ctx, []client.Push{{Key: "k"}}) },
-		"a large message":  func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", make([]byte, 9000)) },
-		"an edit":          func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.Edit("1-0")) },
-		"a scheduled push": func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.Delay(time.Hour)) },
+		"a batch":                  func(ctx context.Context, p *client.Publisher) { p.PushAll(ctx, []client.Push{{Key: "k"}}) },
+		"a large message":          func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", make([]byte, 9000)) },
+		"an edit":                  func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.Edit("1-0")) },
+		"a scheduled push":         func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.Delay(time.Hour)) },
+		"a push for a time":        func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.At(time.Now())) },
+		"a name that is not UTF-8": func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.Replace("\xff")) },
+		"a tag that is not UTF-8": func(ctx context.Context, p *client.Publisher) {
+			p.Push(ctx, "k", nil, client.Tags(map[string]string{"\xff": "a"}))
+		},
+		"a tagged push whose name is not UTF-8": func(ctx context.Context, p *client.Publisher) {
+			p.Push(ctx, "k", nil, client.Replace("\xff"), client.Tags(map[string]string{"a": "b"}))
+		},
 		"a near deadline": func(ctx context.Context, p *client.Publisher) {
 			ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 			defer cancel()
@@ -249,6 +258,40 @@ func TestSharedRequestEndsWithItsLastCaller(t *testing.T) {
 		synctest.Wait()
 		wantError(t, "the shared request", shared.ctx.Err(), context.Canceled)
 	})
+}
+
+func TestGroupWithoutCallersIsNotSent(t *testing.T) {
+	t.Parallel()
+	withSlowNode(t, time.Second, func(t *testing.T, p *client.Publisher, node *slowNode) {
+		ctx, cancel := context.WithCancel(t.Context())
+		startPushes(t.Context(), p, 2, "lone")
+		startPushes(ctx, p, 1, "k")
+		cancel()
+		time.Sleep(time.Second)
+		equal(t, "the requests", node.sizes(), []int{1, 1})
+	})
+}
+
+func TestSharedPushHasTheErrorOfALonePush(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		status int
+		body   string
+		want   client.Error
+	}{
+		{200, `{"results":[{"error":{"code":"unknown"}}]}`, client.Error{Status: 504, Code: client.CodeUnknown, RetryAfter: time.Second}},
+		{502, "", client.Error{Status: 502, Message: `""`}},
+	} {
+		p := newSimulatedPublisher(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(tt.status)
+			w.Write([]byte(tt.body))
+		})
+		p.AlwaysShare()
+		_, err := p.Push(t.Context(), "k", nil)
+		if got, ok := errors.AsType[*client.Error](err); !ok || *got != tt.want {
+			t.Errorf("after %d %s, Push = %#v, want %#v", tt.status, tt.body, got, tt.want)
+		}
+	}
 }
 
 func TestStuckNodeDelaysFewOtherKeys(t *testing.T) {

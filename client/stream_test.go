@@ -6,11 +6,13 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unicode/utf8"
 
@@ -166,6 +168,89 @@ func TestWriterReportsTheEndOfItsStream(t *testing.T) {
 	wantError(t, "DeleteStream", p.DeleteStream(t.Context(), "s"), nil)
 	await(t, "the writer to notice the deletion", w.Context().Done())
 	wantError(t, "Close after a deletion", w.Close(), client.ErrStreamNotFound)
+}
+
+// A silent writer asks each second whether its stream has ended.
+func TestSilentWriterWatchesItsStream(t *testing.T) {
+	t.Parallel()
+	for status, want := range map[int]struct {
+		questions int32
+		cause     error
+	}{
+		http.StatusOK:           {3, nil},
+		http.StatusBadGateway:   {3, nil},
+		http.StatusGone:         {1, client.ErrStreamNotFound},
+		http.StatusUnauthorized: {1, nil},
+		http.StatusForbidden:    {1, nil},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var questions atomic.Int32
+			p := newSimulatedPublisher(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodHead {
+					questions.Add(1)
+					w.WriteHeader(status)
+				}
+			})
+			w := must(p.CreateStream(t.Context(), "s", client.StreamConfig{}))
+			defer w.Stop()
+
+			time.Sleep(3500 * time.Millisecond)
+
+			equal(t, "questions with the response "+http.StatusText(status), questions.Load(), want.questions)
+			wantError(t, "the writer after "+http.StatusText(status), context.Cause(w.Context()), want.cause)
+		})
+	}
+}
+
+// The server has closed the stream, but its response to the writer takes seconds.
+func TestSlowCloseRefusesWritesAndSucceeds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newSimulatedPublisher(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Stream-Closed", "true")
+			if r.Method == http.MethodPost {
+				time.Sleep(5 * time.Second)
+			}
+		})
+		w := must(p.CreateStream(t.Context(), "s", client.StreamConfig{}))
+		closed := make(chan error)
+		go func() { closed <- w.Close() }()
+
+		time.Sleep(4 * time.Second)
+
+		wantError(t, "the context during Close", w.Context().Err(), nil)
+		_, err := io.WriteString(w, "late")
+		wantError(t, "Write during Close", err, client.ErrStreamClosed)
+		wantError(t, "Close", <-closed, nil)
+	})
+}
+
+// After a failed append, later data would leave a hole in the stream.
+func TestWriterSendsNothingAfterFailedAppend(t *testing.T) {
+	t.Parallel()
+	var appends atomic.Int32
+	p := must(client.NewPublisher(client.PublisherConfig{RetryFor: -1, HTTPClient: &http.Client{
+		Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+			if r.Header.Get("Producer-Seq") == "" {
+				return httptest.NewRecorder().Result(), nil
+			}
+			appends.Add(1)
+			return nil, io.ErrUnexpectedEOF
+		}),
+	}}))
+	w := must(p.CreateStream(t.Context(), "s", client.StreamConfig{}))
+	w.Write(make([]byte, 100<<10))
+	wantError(t, "Close", w.Close(), io.ErrUnexpectedEOF)
+	equal(t, "appends", appends.Load(), 1)
+}
+
+func TestReadStreamYieldsNoEmptyPieces(t *testing.T) {
+	t.Parallel()
+	p := newSimulatedPublisher(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Stream-Next-Offset", "0")
+		w.Header().Set("Stream-Closed", "true")
+	})
+	equal(t, "the pieces of an empty stream", all(p.ReadStream(t.Context(), "s")), nil)
 }
 
 func TestAppendToStreamIsNotRepeatedAfterAnUnknownOutcome(t *testing.T) {

@@ -498,6 +498,7 @@ func TestSubscribeRejectsInvalidConfig(t *testing.T) {
 		"key with newline": {func(c *client.Config) { c.Key = "a\nb" }, "control character"},
 		"token":            {func(c *client.Config) { c.Token = "\xff" }, "token is not UTF-8"},
 		"heartbeat":        {func(c *client.Config) { c.Heartbeat = 29 * time.Second }, "heartbeat 29s"},
+		"over a day":       {func(c *client.Config) { c.Heartbeat = 25 * time.Hour }, "heartbeat 25h"},
 		"half a second":    {func(c *client.Config) { c.Heartbeat = 30500 * time.Millisecond }, "whole seconds"},
 		"id":               {func(c *client.Config) { c.After = "latest" }, `"latest" is no ID`},
 		"date":             {func(c *client.Config) { c.After = "2026-12-24" }, `"2026-12-24" is no ID`},

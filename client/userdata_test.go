@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"gopush/client"
 )
 
 func TestExportThatIsCutOffFailsWithoutARetry(t *testing.T) {
@@ -20,4 +22,24 @@ func TestExportThatIsCutOffFailsWithoutARetry(t *testing.T) {
 		t.Errorf("ExportUser returns %v, want an error about the missing end", err)
 	}
 	equal(t, "the output", out.String(), part)
+}
+
+func TestExportReportsRefusal(t *testing.T) {
+	t.Parallel()
+	p := newSimulatedPublisher(func(w http.ResponseWriter, _ *http.Request) { respondError(http.StatusForbidden, "api_key_rights")(w) })
+	_, err := p.ExportUser(t.Context(), "ada", io.Discard)
+	wantError(t, "ExportUser", err, client.ErrAPIKey)
+}
+
+func TestUserKeysReportsIncompletePageAtTheEnd(t *testing.T) {
+	t.Parallel()
+	pages := map[string]string{"": `{"keys":["a"],"next":"a","incomplete":true}`, "a": `{"keys":["b"]}`}
+	p := newSimulatedPublisher(func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, pages[r.URL.Query().Get("after")]) })
+	var keys []string
+	var last error
+	for key, err := range p.UserKeys(t.Context(), "ada", "") {
+		keys, last = append(keys, key), err
+	}
+	equal(t, "the keys", keys, []string{"a", "b", ""})
+	wantError(t, "the last element", last, client.ErrIncompleteKeys)
 }
