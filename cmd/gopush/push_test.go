@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
@@ -38,7 +39,7 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var results []string
 	failed := false
 	for _, m := range body.Messages {
-		code := map[string]string{"large": "too_large", "full": "unavailable", "lost": "unknown"}[string(m.Base64)]
+		code := map[string]string{"large": "too_large", "full": "unavailable", "lost": "unknown", "skip": "skipped"}[string(m.Base64)]
 		switch {
 		case failed:
 			code = "skipped"
@@ -81,6 +82,14 @@ func TestPushLines(t *testing.T) {
 		"a JSON document of several lines": {
 			in: "{\r\n  \"a\": 1\r\n}\r\n", accepted: "{|  \"a\": 1|}", calls: 1,
 			warnings: "gopush: warning: each line is a message, and the first one begins a JSON document; to push it as one, make it a line: jq -c . FILE\n",
+		},
+		"a JSON array of several lines": {
+			in: "[\n1\n]\n", accepted: "[|1|]", calls: 1,
+			warnings: "gopush: warning: each line is a message, and the first one begins a JSON document; to push it as one, make it a line: jq -c . FILE\n",
+		},
+		"stops when the node skips the first line of a request": {
+			in: "skip\na\n", calls: 1,
+			fail: "line 1: not pushed: skipped: why",
 		},
 		"UTF-8 with a mark":       {in: "\ufeffé\r\n\r\n", accepted: "é|", calls: 1},
 		"joined files with marks": {in: "\ufeff{}\r\n\ufeff[]\r\n", accepted: "{}|[]", calls: 1},
@@ -178,6 +187,30 @@ func TestPushWithoutResponse(t *testing.T) {
 	if want := "line 1: not pushed"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("push to an unreachable node = %v, want %q", err, want)
 	}
+}
+
+func TestPushReportsReadErrorAfterRefusedLine(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(&fakeNode{t: t})
+	defer server.Close()
+	in := io.MultiReader(strings.NewReader("large\n"), iotest.ErrReader(io.ErrNoProgress))
+	if err := newTestLinePusher(t, server.URL, io.Discard).push(t.Context(), in); !errors.Is(err, io.ErrNoProgress) {
+		t.Errorf("push = %v, want %v", err, io.ErrNoProgress)
+	}
+}
+
+func TestPushOverBrokenConnectionHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	got := describeOutcome(&net.OpError{Op: "read", Err: errors.New("connection reset by peer")})
+	if want := "may or may not have been pushed"; got != want {
+		t.Errorf("the outcome is %q, want %q", got, want)
+	}
+}
+
+func TestPushSendsZeroTimesAndReportsDuplicate(t *testing.T) {
+	t.Parallel()
+	node := cannedNode{"POST /v1/push/k?expire=0&wake_after=0": `{"id":"1-0","stored":true,"duplicate":true}`}
+	node.expect(t, "push k hello --expire 0 --wake-after 0", "1-0 stored before, sent to 0 subscribers\n")
 }
 
 // fixedResponse is an http.RoundTripper that responds to every request with the same body.

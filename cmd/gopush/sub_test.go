@@ -3,8 +3,12 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -68,6 +72,48 @@ func TestSubEndsWhenAKeyIsRefused(t *testing.T) {
 	out, _, err := subscribeTo(t, subCmd{Keys: []string{"k"}}, "-a\r\n")
 	if want := `key "k": subscribe at `; out != "" || err == nil || !strings.HasPrefix(err.Error(), want) || !strings.Contains(err.Error(), ": token refused") || !strings.Contains(err.Error(), " token KEY") {
 		t.Errorf("sub printed %q and ended with %v, want %q… token refused", out, err, want)
+	}
+}
+
+func TestSubAdvisesOnTokens(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[error]string{client.ErrAnonymous: " token KEY --user USER,", client.ErrUnknownKey: " token KEY,"} {
+		if err := new(subCmd).addTokenAdvice(cause); !strings.Contains(err.Error(), want) {
+			t.Errorf("the error is %q, want the advice %q", err, want)
+		}
+	}
+}
+
+func TestSubEndsWithoutErrorWhenInterrupted(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(cannedNode{})
+	defer server.Close()
+	ctx, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	sub := subCmd{Keys: []string{"k"}, Addr: server.Listener.Addr().String()}
+	if err := sub.Run(ctx, &kong.Kong{Stdout: io.Discard, Stderr: io.Discard}, nil); err != nil {
+		t.Errorf("sub = %v, want nil", err)
+	}
+}
+
+// The server is no node. A client that was only told to come back later has no reason to probe it.
+func TestSubProbesThePathOfItsFirstRequest(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	for _, tt := range []struct {
+		device string
+		cause  error
+		want   string
+	}{
+		{"", io.EOF, "does not pass /sub on"},
+		{"laptop", io.EOF, "does not pass /1/time/get on"},
+		{"", client.ErrLater, "<nil>"},
+	} {
+		sub := subCmd{Addr: server.Listener.Addr().String(), After: "0", Device: tt.device}
+		if got := fmt.Sprint(sub.diagnoseAddress(t.Context(), tt.cause, nil)); !strings.Contains(got, tt.want) {
+			t.Errorf("with the device %q and after %v, the diagnosis is %s, want %s", tt.device, tt.cause, got, tt.want)
+		}
 	}
 }
 

@@ -40,3 +40,20 @@ func TestWhyShowsEachReceiptThatAddsSomething(t *testing.T) {
 		}
 	}
 }
+
+func TestWhyExplainsUser(t *testing.T) {
+	t.Parallel()
+	const (
+		request = "GET /v1/users/42/notifications"
+		report  = `{"keys":[{"key":"a","muted_until":"2100-01-01T00:00:00Z"},{"key":"b"}]}`
+	)
+	node := cannedNode{request: report}
+	node.expect(t, "why --user 42 --json", report+"\n")
+	cannedNode{}.expect(t, "why --user 42", "error: unexpected: "+request)
+
+	var out strings.Builder
+	err := node.run(t, "why --user 42", &out)
+	if got := out.String(); err != nil || !strings.HasPrefix(got, "a is muted until ") || strings.Contains(got, "b is muted") {
+		t.Errorf("why printed %q, %v; want that only a is muted", got, err)
+	}
+}
