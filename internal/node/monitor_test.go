@@ -3,10 +3,14 @@ package node
 import (
 	"fmt"
 	"math"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"gopush/internal/admin/health"
 )
 
 // The node's own health checks use the same metric names and values as Prometheus. They read every
@@ -36,6 +40,25 @@ func TestHealthChecksReadMetricsOfAlerts(t *testing.T) {
 		// conditions.
 		if name := selected[1]; !read[name] && name != "gopush_redis_evicted_keys" && name != "gopush_store_bytes" {
 			t.Errorf("an alert reads %s, and no problem does", name)
+		}
+	}
+}
+
+// The conflict matters only if a limit applies to each address.
+func TestConflictingProxyHeadersAreReported(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		connections, handshakes string
+		isWarning               bool
+	}{{"0", "0", false}, {"9", "0", true}, {"0", "9", true}} {
+		n, _ := runNode(t, "--store=memory", "--trusted-proxies=127.0.0.1/32",
+			"--max-connections-per-address="+tt.connections, "--max-handshakes-per-address="+tt.handshakes)
+
+		sendHeaders(t, n, http.MethodGet, "/v1/sub/k", "X-Forwarded-For: 192.0.2.1", "Forwarded: for=192.0.2.2")
+
+		since, _ := n.gateway.HeaderConflict()
+		if got, want := n.monitor.Risks(), health.ProxyHeadersDiffer(since, tt.isWarning); !slices.Contains(got, want) {
+			t.Errorf("with the limits %s and %s, the risks are %v, want %v", tt.connections, tt.handshakes, got, want)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/access/auth"
 	"gopush/internal/config"
 	"gopush/internal/gateway/records"
 	"gopush/internal/message"
@@ -235,5 +236,15 @@ func TestRepeatedRefusalsShareOneRecord(t *testing.T) {
 	got := n.waitForRecords(t, "a", "a client was refused", func(all []records.Record) bool { return len(all) > 0 })
 	if len(got) != 1 || got[0].Refused != 3 || got[0].Reason != "key_unknown" || got[0].Token == 0 {
 		t.Errorf("three refusals are %+v", got)
+	}
+}
+
+func TestRefusalNamesTheRuleOrTheNamespace(t *testing.T) {
+	t.Parallel()
+	n := openNode(t, "--store=memory", "--rules=chat:ruled=subscribe:nobody", `--namespace=[{"prefix":"chat:","subscribe":"users"}]`)
+	for key, want := range map[string]string{"chat:ruled": records.NotAllowed, "chat:1": records.NamespaceRefused} {
+		if got := n.refusalReason(records.Refusal{Key: key, Protocol: "centrifuge", Err: auth.ErrNotAllowed}); got != want {
+			t.Errorf("the reason for %s is %q, want %q", key, got, want)
+		}
 	}
 }

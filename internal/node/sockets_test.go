@@ -33,3 +33,25 @@ func TestPanicOfAHandlerIsLoggedAsAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestConsoleGetsTheURLForClients(t *testing.T) {
+	t.Parallel()
+	n := openNode(t, "--store=memory")
+	n.sockets.addrs.Public = nil
+	defer n.settings.cfg.Store(n.settings.config())
+
+	withDomain := []config.Address{{ACME: "push.example.com"}}
+	for _, tt := range []struct {
+		cfg  config.Config
+		want string
+	}{
+		{config.Config{}, ""},
+		{config.Config{AdvertiseWS: []string{"edge.example.com:80"}}, "http://edge.example.com:80"},
+		{config.Config{AdvertiseWS: []string{"edge.example.com:443"}, Public: withDomain}, "https://edge.example.com:443"},
+	} {
+		n.settings.cfg.Store(&tt.cfg)
+		if got := n.clientURL(); got != tt.want {
+			t.Errorf("with advertise_ws = %q, the URL is %q, want %q", tt.cfg.AdvertiseWS, got, tt.want)
+		}
+	}
+}
