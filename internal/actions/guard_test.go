@@ -152,6 +152,7 @@ func TestGuardAdmitsARequestOnlyAsAWhole(t *testing.T) {
 		{"ok ann resumes", []wish{{Key: "open:present:1", Token: ann, Resume: true}}},
 		{"no resume; no resume", []wish{{Key: "open:1"}, {Key: "open:present:1", Resume: true}}},
 		{"no resume; no resume", []wish{{Key: "open:1"}, {Key: "open:present:1", Device: "phone", Now: true}}},
+		{"no resume; no resume", []wish{{Key: "open:1"}, {Key: "open:present:1", Device: "phone", IsResumeOptional: true}}},
 		{"forged", []wish{{Key: "open:present:1", Token: forge(ann), Resume: true}}},
 		{"no resume", []wish{{Key: "token:always:1", Token: keyToken("", "token:always:1", noResume), Resume: true}}},
 		{"ok resumes", []wish{{Key: "token:always:1", Token: sign(`"channels":["token:always:1"],` + noResume), Resume: true}}},

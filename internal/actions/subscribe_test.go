@@ -66,6 +66,7 @@ func TestSubscriptionTokenIsCheckedIfItMakesADifference(t *testing.T) {
 		{"", signedFor("", "open:1", override("presence", false)), "ok token unlisted"},
 		{"", signedFor("", "open:1", override("join_leave", true)), "ok token"},
 		{"", signedFor("", "open:1", override("force_recovery", true)), "ok"},
+		{"", signedFor("", "open:requested:1", override("force_recovery", true)), "ok token"},
 		{"", signedFor("", "open:private:1", override("force_recovery", true), `"exp":1`), "expired"},
 		{"", Subscription{Key: "open:1", Device: phone}, "denied: anonymous"},
 		{"", Subscription{Key: "open:1", Device: phone, Token: w.register("", "open:1")}, "ok device recovered token"},
