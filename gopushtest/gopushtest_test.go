@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/client"
@@ -100,6 +101,39 @@ func TestWaitForMessagesWaitsForLaterPushes(t *testing.T) {
 	if got := n.WaitForMessages(t, "k", count); len(got) != count {
 		t.Errorf("the key has %+v, want %d messages", got, count)
 	}
+}
+
+// fatalRecorder is a test whose Fatalf only ends the calling goroutine, and sends its text.
+type fatalRecorder struct {
+	testing.TB
+	texts chan string
+}
+
+func (r fatalRecorder) Fatalf(format string, args ...any) {
+	r.texts <- fmt.Sprintf(format, args...)
+	runtime.Goexit()
+}
+
+// emptyKeys is a transport for simulated time, whose node has no messages.
+type emptyKeys struct{}
+
+func (emptyKeys) RoundTrip(*http.Request) (*http.Response, error) {
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"messages":[]}`))}, nil
+}
+
+func TestWaitForMessagesGivesUp(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		backend, err := client.NewPublisher(client.PublisherConfig{HTTPClient: &http.Client{Transport: emptyKeys{}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		test := fatalRecorder{t, make(chan string)}
+		go (&gopushtest.Node{Backend: backend}).WaitForMessages(test, "k", 1)
+		if got, want := <-test.texts, `gopushtest: after 10s, the key "k" has 0 stored messages, want 1`; got != want {
+			t.Errorf("the test fails with %q, want %q", got, want)
+		}
+	})
 }
 
 func TestNodeClosesItsConnectionsToTheApp(t *testing.T) {

@@ -2,6 +2,8 @@ package gopushtest_test
 
 import (
 	"net/http"
+	"os"
+	"strings"
 	"testing"
 
 	"gopush/gopushtest"
@@ -30,6 +32,19 @@ func TestAuthIsThatOfANodeWithTheSameSettings(t *testing.T) {
 		response.Body.Close()
 		if response.StatusCode != want {
 			t.Errorf("with %q, a client without a token gets %d, want %d", settings, response.StatusCode, want)
+		}
+	}
+}
+
+func TestNodeUsesTheAppsSecretForJWTs(t *testing.T) {
+	t.Chdir(t.TempDir())
+	secret := strings.Repeat("s", 32)
+	if err := os.WriteFile("jwt-secret", []byte(secret), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, setting := range []string{`jwt.hmac_secret = "` + secret + `"`, `jwt.hmac_secret_file = "{config_dir}/jwt-secret"`} {
+		if got := gopushtest.Start(t, `store = "memory"`, setting).JWTSecret; got != secret {
+			t.Errorf("with %s, the secret is %q, want %q", setting, got, secret)
 		}
 	}
 }
