@@ -465,3 +465,14 @@ func TestFilesOfOtherVersionsAreRemovedLikeOwnFiles(t *testing.T) {
 	startStore(t, records.Config{Dir: dir, Now: c.Now, Retention: 7 * day, MaxBytes: 3 << 19})
 	wantFiles("with room for one of them", "2-100.index", "my-notes.log")
 }
+
+func TestOnlyAnOpenSubscriptionToTheKeyIsContinued(t *testing.T) {
+	t.Parallel()
+	for name, r := range map[string]records.Record{
+		"ended": {Ended: newClock().Now()}, "refused": {Refused: 1}, "perhaps of another key": {IsKeyUncertain: true},
+	} {
+		if r.Continue(&records.Record{Open: true}) || r.Open {
+			t.Errorf("Continue has completed a record that is %s", name)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/big"
 	"net"
+	"strings"
 	"testing"
 )
 
@@ -131,5 +132,28 @@ func TestAbortEndsWaitingHandshake(t *testing.T) {
 	}()
 	if _, err := w.server.Handshake(w); !errors.Is(err, net.ErrClosed) {
 		t.Errorf("Handshake = %v, want net.ErrClosed", err)
+	}
+}
+
+func TestIncompleteRecordHeaderCountsAsMemory(t *testing.T) {
+	t.Parallel()
+	w, client := connect(t)
+	io.WriteString(client, "hello")
+	w.server.Receive(w.out[:headerSize-1])
+	_, err := w.server.Decrypt(make([]byte, MaxPlaintext))
+	w.server.Suspend()
+	if err != ErrNoInput || w.server.Size() == 0 {
+		t.Errorf("Decrypt fails with %v, and Size() = %d; want ErrNoInput and the size of a buffer", err, w.server.Size())
+	}
+}
+
+func TestDetachedConnectionWritesUnsentBytesFirstAndOnce(t *testing.T) {
+	t.Parallel()
+	w, _ := connect(t)
+	nc := w.server.Detach(w, []byte("unsent"))
+	io.WriteString(nc, "hello, ")
+	io.WriteString(nc, "world")
+	if got := string(w.out); strings.LastIndex(got, "unsent") != 0 {
+		t.Errorf("the socket got %q, want the unsent bytes only at its start", got)
 	}
 }
