@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"gopush/internal/base/trust"
 	"gopush/internal/message"
 	"gopush/internal/wire/http1"
@@ -109,5 +111,81 @@ func TestListenerPreparesDescriptorTable(t *testing.T) {
 	fmt.Sscan(rest, &size)
 	if want := min(limit.Cur, uint64(limits.MaxConnections)); size < want {
 		t.Errorf("the table has room for %d descriptors, want at least %d", size, want)
+	}
+}
+
+// addUnixSocket adds one end of a new pair of Unix sockets to a loop, and returns the other end.
+func addUnixSocket(t *testing.T) (l *loop, c *conn, peer int) {
+	t.Helper()
+	g, _, ln := newTestGateway(t, EngineEpoll)
+	t.Cleanup(func() { g.Run(canceledContext()) })
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { unix.Close(pair[1]) })
+	g.limiter.Open.Add(1)
+	return g.loops[0], g.loops[0].addEpoll(ln, pair[0]), pair[1]
+}
+
+// The queue has more chunks than one system call accepts.
+func TestOutputSurvivesEventsOfASocketThatIsNotReady(t *testing.T) {
+	t.Parallel()
+	l, c, peer := addUnixSocket(t)
+	report := func() {
+		t.Helper()
+		l.handleSocketEvents(c, l.poll.(*epoll), unix.EPOLLIN|unix.EPOLLOUT)
+		if c.hasEnded() {
+			t.Fatalf("the connection is closed for %q", c.why)
+		}
+	}
+	report()
+
+	const chunks, size = 16 << 10, 32
+	for range chunks {
+		l.sender.Send(l, c, make([]byte, size), 0)
+	}
+	l.sender.Flush(l)
+	report()
+
+	buffer := make([]byte, chunks*size)
+	for left := len(buffer); left > 0; report() {
+		n, err := unix.Read(peer, buffer)
+		if err != nil {
+			t.Fatalf("%d bytes have not arrived: %v", left, err)
+		}
+		left -= n
+	}
+}
+
+func TestUnixSocketCanBeHandedOver(t *testing.T) {
+	t.Parallel()
+	l, c, _ := addUnixSocket(t)
+	nc, _, _ := l.setup.detach(l, c)
+	if nc == nil {
+		t.Fatal("the socket was closed")
+	}
+	nc.Close()
+}
+
+func TestHandoverLeavesKeepAliveOff(t *testing.T) {
+	t.Parallel()
+	g, _, ln := newTestGateway(t, EngineEpoll)
+	defer g.Run(canceledContext())
+	ln.keepAlive = KeepAliveOff
+	ours, peer := socketPair(t)
+	defer peer.Close()
+	fd, err := g.takeDescriptor(ours)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	l := g.loops[0]
+	nc, _, _ := l.setup.detach(l, l.addEpoll(ln, fd))
+	defer nc.Close()
+	isOn := -1
+	withDescriptor(nc, func(fd int32) { isOn, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_KEEPALIVE) })
+	if isOn != 0 || err != nil {
+		t.Errorf("SO_KEEPALIVE = %d, %v, want 0", isOn, err)
 	}
 }

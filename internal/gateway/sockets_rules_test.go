@@ -115,3 +115,23 @@ func TestStalledClientIsClosedOnlyForMemoryThatOthersNeed(t *testing.T) {
 		})
 	}
 }
+
+func TestSocketsHaveNoLimitIfTheirMemoryCannotBeMeasured(t *testing.T) {
+	t.Parallel()
+	var sb socketBudget
+	sb.SetLimit(1 << 20)
+	if !sb.HasPlenty(1 << 30) {
+		t.Errorf("the limit is %d bytes, want none", sb.Limit())
+	}
+}
+
+func TestClosingOfStalledClientsIsReportedForTenMinutes(t *testing.T) {
+	t.Parallel()
+	g := newIdleGateway(Config{})
+	for age, want := range map[time.Duration]error{time.Minute: errFullQueues, 11 * time.Minute: nil} {
+		g.sockets.lastClose.Store(&stalledClose{time.Now().Add(-age), errFullQueues})
+		if got := g.CheckSockets(); got != want {
+			t.Errorf("after %v, CheckSockets() = %v, want %v", age, got, want)
+		}
+	}
+}

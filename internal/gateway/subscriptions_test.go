@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"fmt"
 	"runtime"
 	"strings"
@@ -166,5 +167,50 @@ func TestWorkForManySubscriptionsGrowsLinearly(t *testing.T) {
 	}
 	if few, many := allocatedFor(100), allocatedFor(1000); many > 30*few {
 		t.Errorf("100 subscriptions allocate %d bytes, and 1,000 allocate %d", few, many)
+	}
+}
+
+// blockOn starts a blocking read of key, which finds no message in the store.
+func (f *redisLoop) blockOn(c *conn, key string) {
+	f.blockedReads.Start(f.loop, c, &Wait{
+		Keys: []string{key}, Block: time.Hour,
+		Try:  func(_ context.Context, dst []byte, _ []int64) ([]byte, bool) { return dst, false },
+		Fail: func(dst []byte, _ error) []byte { return append(dst, "failed\n"...) },
+	})
+	f.runJobs()
+}
+
+func TestEndOfSubscriptionFailsOnlyAReadThatWaitsOnItsKey(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, key, want   string
+		isAnswered, waits bool
+	}{
+		{name: "another key", key: "k", want: "E k kicked\n", waits: true},
+		{name: "the key of the read", key: "read", want: "failed\nE read kicked\n"},
+		{name: "the key of an answered read", key: "read", isAnswered: true},
+	} {
+		f := newRedisLoop(t)
+		s := Session{f.loop, f.dialWith(plainProtocol{})}
+		f.joinNow(s.c, Join{})
+		f.blockOn(s.c, "read")
+		if tt.isAnswered {
+			f.expireReads()
+		}
+
+		s.Subscription(tt.key).End(Kicked)
+		f.turn()
+		if got := f.got[s.c.fd].String(); got != tt.want || s.IsWaiting() != tt.waits {
+			t.Errorf("%s: got %q and IsWaiting() = %v, want %q and %v", tt.name, got, s.IsWaiting(), tt.want, tt.waits)
+		}
+	}
+}
+
+// A message may arrive after the memory of its subscriber set has been freed.
+func TestSetBeyondTheSlabIsNotFound(t *testing.T) {
+	t.Parallel()
+	f := newFakeLoop(t.Fatalf, "o")
+	if set := f.loop.subs.FindSet(f.keys.keys["o"].channel, 1<<20); set != nil {
+		t.Errorf("FindSet = %+v, want nil", set)
 	}
 }

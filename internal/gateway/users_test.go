@@ -124,3 +124,27 @@ func TestVisitUserFailsIfABusyLoopOutlastsItsContext(t *testing.T) {
 		t.Error("VisitUser succeeded without visiting the connection")
 	}
 }
+
+// allowOneConnectionPerUser applies to the connections that are added afterwards.
+func (f *redisLoop) allowOneConnectionPerUser() {
+	limits := testLimits()
+	limits.MaxPerUser = 1
+	f.g.SetLimits(limits)
+	f.ln.kind = Public
+}
+
+func TestRequestThatExceedsTheUserLimitHasNoEffect(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	f.allowOneConnectionPerUser()
+	login := &readFunc{read: func(s Session, in []byte, do *Step) int {
+		s.SetIdentity(message.Identity{User: "ann"})
+		do.Reply = append(do.Reply, "welcome"...)
+		return len(in)
+	}}
+	for _, want := range []string{"welcome", ""} {
+		c := f.dialSpeaking(login, 0)
+		f.sendRaw(c, "login")
+		f.want(c, want)
+	}
+}

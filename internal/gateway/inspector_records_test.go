@@ -1,0 +1,65 @@
+package gateway
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"gopush/internal/gateway/records"
+	"gopush/internal/message"
+)
+
+// newRecordedClient returns a subscriber of the key "k" whose subscriptions are recorded.
+func newRecordedClient(t *testing.T) *observedClient {
+	f := newObservedClient(t)
+	f.g.cfg.Records = records.Open(records.Config{Retention: time.Hour, MaxBytes: 1 << 30})
+	var running sync.WaitGroup
+	running.Go(func() { f.g.cfg.Records.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+	f.join(Join{Key: "k"})
+	return f
+}
+
+// closeForRecord closes the connection, and returns the only record of key.
+func (f *observedClient) closeForRecord(why Reason, key string) records.Record {
+	f.t.Helper()
+	f.closeNow(f.session.c, why)
+	found, _, err := f.g.cfg.Records.Find(f.t.Context(), records.Query{Key: key, Limit: 10}, func(uint64) bool { return false })
+	if len(found) != 1 || err != nil {
+		f.t.Fatalf("the records of %q are %+v, %v, want one", key, found, err)
+	}
+	return found[0]
+}
+
+func TestSecondWayOfSubscribingToAKeyAddsNoRecord(t *testing.T) {
+	t.Parallel()
+	f := newRecordedClient(t)
+	f.push("k", "x")
+	f.turn()
+	sent := f.session.Position()
+	f.join(Join{Key: "k", Way: Shard})
+	if got := f.closeForRecord(PeerClosed, "k"); got.Sent != sent {
+		t.Errorf("the record is %+v, want the message %d as sent", got, sent)
+	}
+}
+
+func TestLateUserIsRecordedAfterTheFirstSubscriptionHasEnded(t *testing.T) {
+	t.Parallel()
+	f := newRecordedClient(t)
+	f.join(Join{Key: "other"})
+	f.session.Unsubscribe("k", Live)
+	f.session.SetIdentity(message.Identity{User: "ann"})
+	f.session.ReportUser()
+	if got := f.closeForRecord(PeerClosed, "other"); got.User != records.UserOf("ann") {
+		t.Errorf("the record is %+v, want the user ann", got)
+	}
+}
+
+func TestRecordOfHeartbeatTimeoutSaysHowLongTheClientWasSilent(t *testing.T) {
+	t.Parallel()
+	f := newRecordedClient(t)
+	f.start = f.start.Add(-time.Minute)
+	if got := f.closeForRecord(HeartbeatTimeout, "k"); got.Silent < time.Minute {
+		t.Errorf("the record is %+v, want a silence of a minute", got)
+	}
+}

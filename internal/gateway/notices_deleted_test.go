@@ -1,0 +1,77 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"gopush/internal/message"
+)
+
+// listingProtocol is a protocol whose clients show two lists of messages.
+type listingProtocol struct{ plainProtocol }
+
+func (listingProtocol) AppendDeleted(_ Session, dst, _ []byte) []byte {
+	return append(dst, "deleted\n"...)
+}
+
+func (listingProtocol) ListedKeys(Session) []string { return []string{"k", "other"} }
+
+// newListingLoop returns a loop with two subscribers of the key "k" that show lists.
+func newListingLoop(t *testing.T) (f *redisLoop, first, second *conn) {
+	f = newRedisLoop(t)
+	f.g.loops = loopSet{f.loop}
+	first, second = f.dialWith(listingProtocol{}), f.dialWith(listingProtocol{})
+	f.joinNow(first, Join{})
+	f.joinNow(second, Join{})
+	return f, first, second
+}
+
+func TestBlockedReadGetsNoNoticeOfADeletion(t *testing.T) {
+	t.Parallel()
+	f, subscriber, _ := newListingLoop(t)
+	reader := f.dialWith(listingProtocol{})
+	f.blockOn(reader, "k")
+
+	ref := subscriber.first.ref
+	f.NotifyDeleted(f.subs.Set(ref).channel, ref, &message.Deletion{Key: "k"}, make(chan int, 1))
+	f.turn()
+	f.want(subscriber, "deleted\n")
+	f.want(reader, "")
+}
+
+func TestReloadListsCountsOnlyTheNoticesThatSubscribersGet(t *testing.T) {
+	t.Parallel()
+	f, healthy, slow := newListingLoop(t)
+	f.dial()
+	f.dialWith(listingProtocol{})
+	f.engine.full[slow.fd] = true
+	f.sender.Send(f.loop, slow, make([]byte, 3*testLimits().MaxPendingBytes), 1)
+	f.turn()
+
+	if got, want := slices.Collect(f.g.ReloadLists(t.Context())), []int{2, 0}; !slices.Equal(got, want) {
+		t.Errorf("ReloadLists yields %v, want %v", got, want)
+	}
+	f.turn()
+	f.want(healthy, "deleted\ndeleted\n")
+}
+
+func TestReloadListsEndsWithItsCallerOrItsContext(t *testing.T) {
+	t.Parallel()
+	f, _, second := newListingLoop(t)
+	for range f.g.ReloadLists(t.Context()) {
+		break
+	}
+	f.turn()
+	f.want(second, "")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	for range f.g.ReloadLists(ctx) {
+		if ctx.Err() != nil {
+			t.Fatal("ReloadLists continues after its context has ended")
+		}
+		cancel()
+		f.mu.Lock() // The loop is busy from now on.
+	}
+}

@@ -1,0 +1,99 @@
+package gateway
+
+import (
+	"encoding/binary"
+	"strings"
+	"testing"
+
+	"gopush/internal/wire/ws"
+)
+
+// batchedLines is a lineProtocol that implements Batching, and has a close code of its own.
+type batchedLines struct {
+	lineProtocol
+	isOneRequest bool
+}
+
+const batchedLinesCode = 3501
+
+func (p batchedLines) IsOneRequest(Session, []byte) bool   { return p.isOneRequest }
+func (batchedLines) Closing(Session, Reason) (int, string) { return batchedLinesCode, "" }
+func (batchedLines) MaxMessage(*Limits) int                { return 8 }
+
+func textFrame(text string) string { return string(clientFrame(ws.Text, true, []byte(text))) }
+
+func TestOnlyOneOversizedRequestGetsTheFinalCloseCode(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name, frame  string
+		isOneRequest bool
+		want         uint16
+	}{
+		{"one large request", textFrame("i<1>xxxxx\n"), true, ws.CloseTooBig},
+		{"many requests", textFrame("i<1>\ni<2>\n"), false, batchedLinesCode},
+		{"invalid text", textFrame("\xff"), true, batchedLinesCode},
+	} {
+		f := newRedisLoop(t)
+		c := f.dialSpeaking(batchedLines{isOneRequest: tt.isOneRequest}, isWebSocket)
+		f.sendRaw(c, tt.frame)
+		if got := f.got[c.fd].Bytes(); len(got) < 4 || binary.BigEndian.Uint16(got[2:]) != tt.want {
+			t.Errorf("%s: got %q, want a close frame with the code %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestBatchingClientIsNotClosedForItsUnreadAnswers(t *testing.T) {
+	t.Parallel()
+	const requests = 30
+	for _, limit := range []struct{ messages, bytes int }{{8, 1 << 20}, {1024, 60}} {
+		f, limits := newRedisLoop(t), testLimits()
+		limits.MaxPendingMessages, limits.MaxPendingBytes = limit.messages, limit.bytes
+		f.g.SetLimits(limits)
+		c := f.dialSpeaking(batchedLines{}, isWebSocket|listensOnly)
+		f.engine.full[c.fd] = true
+		for i := range requests {
+			f.sendRaw(c, textFrame("i<1>\n"))
+			if c.isClosing() {
+				t.Fatalf("limits %+v: request %d has closed the connection", limit, i)
+			}
+		}
+
+		f.engine.makeWritable(f.loop, c)
+		f.turn()
+		f.want(c, strings.Repeat("\x81\x03<1>", requests))
+	}
+}
+
+// endingLines is a lineProtocol in which the request "k" kicks the client, and the socket fails
+// during the request "f".
+type endingLines struct{ lineProtocol }
+
+func (p endingLines) Read(s Session, in []byte, do *Step) int {
+	switch in[0] {
+	case 'k':
+		s.Close(Kicked)
+	case 'f':
+		s.l.close(s.c, Failed)
+	case '!':
+		panic("a request of a closed connection has started")
+	}
+	return p.lineProtocol.Read(s, in, do)
+}
+
+func TestClosedConnectionDropsTheRestOfItsMessage(t *testing.T) {
+	t.Parallel()
+	for _, requests := range []string{"k\n!\n", "f\n!\n", "w\nk\n!\n", "w\nf\n!\n"} {
+		f := newFakeLoop(t.Fatalf)
+		f.engine.onWrite = func(int32, []byte) {}
+		c := f.loop.add(&Listener{}, 1)
+		c.flags |= isWebSocket
+		f.loop.requests.SetProtocol(f.loop, c, endingLines{})
+
+		f.loop.input(c, []byte(textFrame(requests)))
+		f.runJob()
+		f.loop.drainQueue()
+		if p := c.requestState(); !c.isClosing() || p != nil && p.rest != nil {
+			t.Errorf("after %q, the connection is open or keeps requests: %+v", requests, p)
+		}
+	}
+}

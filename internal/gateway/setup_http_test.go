@@ -1,0 +1,90 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"testing"
+)
+
+func TestHeadersEndOnlyWithAnEmptyLine(t *testing.T) {
+	t.Parallel()
+	for input, want := range map[string]int{"A\r\n\r\nbody": 5, "A\n\nbody": 3, "A\r\n\r": 0, "A\r\n\rB: c\r\n": 0} {
+		if got := headersSize([]byte(input)); got != want {
+			t.Errorf("headersSize(%q) = %d, want %d", input, got, want)
+		}
+	}
+}
+
+// newProxiedRequest returns a listener that admits one connection per address, and a request that
+// its trusted proxy has forwarded.
+func newProxiedRequest() (*Listener, *http.Request) {
+	g, limits := newIdleGateway(Config{}), testLimits()
+	limits.MaxPerAddress, limits.TrustedProxies = 1, []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}
+	g.SetLimits(limits)
+	r := httptest.NewRequest(http.MethodGet, "/v1/sub", nil)
+	r.RemoteAddr = "192.0.2.1:1234"
+	r.Header.Set("X-Forwarded-For", "198.51.100.1")
+	return &Listener{g: g}, r
+}
+
+func TestAllOriginsAreAllowedByDefault(t *testing.T) {
+	t.Parallel()
+	ln, r := newProxiedRequest()
+	r.Header.Set("Origin", "https://example.com")
+	if err := ln.g.CheckOrigin(r); err != nil {
+		t.Errorf("CheckOrigin = %v, want nil", err)
+	}
+}
+
+func TestClientIsUnknownIfForwardingHeadersDisagree(t *testing.T) {
+	t.Parallel()
+	ln, r := newProxiedRequest()
+	r.Header.Set("Forwarded", "for=198.51.100.2")
+	if got := ln.g.ClientOf(r); got.IsValid() {
+		t.Errorf("ClientOf = %v, want no address", got)
+	}
+}
+
+func TestRequestBeyondTheLimitOfItsAddressCannotSubscribe(t *testing.T) {
+	t.Parallel()
+	ln, r := newProxiedRequest()
+	subscribe := func(situation string, r *http.Request) {
+		err := ln.Subscribe(httptest.NewRecorder(), r, plainProtocol{}, nil, nil)
+		if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.why != AddressLimit {
+			t.Errorf("%s: Subscribe = %v, want a refusal for %v", situation, err, AddressLimit)
+		}
+	}
+
+	subscribe("in the reserve", r.WithContext(context.WithValue(t.Context(), httpConnKey{}, &httpConn{origin: reservedOrigin()})))
+	if _, err := ln.checkClient(r); err != nil {
+		t.Fatalf("the first connection is refused: %v", err)
+	}
+	subscribe("the second connection", r)
+}
+
+func TestFeedReachesOnlyTheSendersConnection(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	f.g.loops = loopSet{f.loop}
+	c := f.dialSpeaking(lineProtocol{}, 0)
+	for _, tt := range []struct {
+		name      string
+		loopIndex int
+		isClient  bool
+		want      string
+	}{
+		{"its own connection", 0, true, "<1>"},
+		{"the connection of another client", 0, false, ""},
+		{"a loop that does not exist", 1, true, ""},
+	} {
+		found := f.g.Feed(t.Context(), numberOf(tt.loopIndex, c.id), func(any) bool { return tt.isClient }, []byte("i<1>\n"))
+		if want := tt.want != ""; found != want {
+			t.Errorf("%s: Feed = %v, want %v", tt.name, found, want)
+		}
+		f.turn()
+		f.want(c, tt.want)
+	}
+}
