@@ -237,7 +237,7 @@ func TestRefusedAppendIsUnavailable(t *testing.T) {
 	}{
 		{"memory is full", []string{"CONFIG", "SET", "maxmemory", "1"}, "OOM"},
 		{"too few replicas", []string{"CONFIG", "SET", "min-replicas-to-write", "1"}, "NOREPLICAS"},
-		{"a replica", []string{"REPLICAOF", "127.0.0.1", "1"}, "READONLY"},
+		{"a replica", followAbsentMaster(t), "READONLY"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

@@ -37,7 +37,7 @@ func TestIdentityOfThePreviousVersion(t *testing.T) {
 	srv := server.StartRedis(t)
 	c := rawClient(t, srv.Addr)
 	send(t, c, "HSET", "gopush:format", "version", "1", "created", "0017979641234567890")
-	send(t, c, "REPLICAOF", "127.0.0.1", "1")
+	send(t, c, followAbsentMaster(t)...)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	if got := s.Identity(); got != "" {
 		t.Errorf("Identity() = %q while there is none in Redis, want none", got)

@@ -3,6 +3,8 @@ package redis_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +15,16 @@ import (
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
 	"gopush/internal/testkit/server"
+	"gopush/internal/testkit/testenv"
 )
+
+// followAbsentMaster returns the command that makes a server the replica of a master that never
+// answers.
+func followAbsentMaster(t *testing.T) []string {
+	t.Helper()
+	host, port, _ := net.SplitHostPort(testenv.FreeAddress(t))
+	return []string{"REPLICAOF", host, port}
+}
 
 func mustOpen(t *testing.T, cfg redis.Config) *redis.Store {
 	t.Helper()
@@ -233,4 +244,12 @@ func TestAllNamesHavePrefix(t *testing.T) {
 	}
 	mustAppend(t, s, "k")
 	mustDetectDuplicates(t, s, "k")
+}
+
+func TestTargetOfACopyRefusesAPrefixWithBraces(t *testing.T) {
+	t.Parallel()
+	_, err := redis.OpenTarget(redis.Config{Addresses: []string{testenv.FreeAddress(t)}, Prefix: "{x}"})
+	if !strings.Contains(fmt.Sprint(err), "leave the braces out") {
+		t.Errorf("OpenTarget() = %v, want it to refuse the braces", err)
+	}
 }
