@@ -25,13 +25,25 @@ func TestErasureAndCancellationDeleteOnlyTheirRows(t *testing.T) {
 	until := time.Now()
 	a.exec("SELECT gopush.push('inbox:#ada', '6')")
 
-	err := r.EraseUser(t.Context(), outbox.Erasure{
+	ada := outbox.Erasure{
 		Endings: []string{"#ada"}, Until: until,
 		IsOwn:      func(key string) bool { return key == "inbox:#ada" },
 		IsReserved: func(key string) bool { return key == "orders:#ada" },
+	}
+	var exported []string
+	err := r.VisitUser(t.Context(), ada, func(row *outbox.ExportedRow) error {
+		exported = append(exported, row.Key+"="+string(row.Payload))
+		return nil
 	})
-	if err != nil {
+	if want := []string{"inbox:#ada=gone", "orders:#ada=gone", "inbox:#ada="}; err != nil || !slices.Equal(exported, want) {
+		t.Errorf("VisitUser() = %v with the rows %q, want %q", err, exported, want)
+	}
+
+	if err := r.EraseUser(t.Context(), ada); err != nil {
 		t.Fatal(err)
+	}
+	if n, err := r.Cancel(t.Context(), "not UTF-8: \xff", ""); n != 0 || err != nil {
+		t.Errorf("Cancel() of a key that no row can have = %d, %v, want 0", n, err)
 	}
 	for key, name := range map[string]string{"k": "first", "all": ""} {
 		if n, err := r.Cancel(t.Context(), key, name); n != 1 || err != nil {
