@@ -84,3 +84,34 @@ func TestCatchUpStartsAfterTheGapsThatTheAnswerReports(t *testing.T) {
 		}
 	}
 }
+
+// The stored message 5 has replaced the message 2, which the buffered message 3 still names.
+func TestReplacedMessageDoesNotLookLikeAGap(t *testing.T) {
+	t.Parallel()
+	shared, r := &message.Message{ID: 3, Prev: 2}, &catchUp{position: 1}
+	r.buffer.add(shared)
+	r.skipReplaced(&message.Message{ID: 5, Prev: 1})
+	if got := r.buffer.messages[0].Prev; got != 1 || shared.Prev != 2 {
+		t.Errorf("Prev is %d for this client and %d for the others, want 1 and 2", got, shared.Prev)
+	}
+}
+
+// closingAtFirstGap is a protocol that wants the connection closed only for a gap before the ID 1.
+type closingAtFirstGap struct{ plainProtocol }
+
+func (closingAtFirstGap) Gap(_ Session, dst []byte, gap Gap) ([]byte, bool) {
+	return dst, gap.First != 1
+}
+
+func TestLaterGapDoesNotUndoAClose(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.dialWith(closingAtFirstGap{})
+	f.joinNow(c, Join{Resume: true})
+	merger := newPageMerger(f.loop, c, c.firstCatchUp())
+	merger.appendNotice(1)
+	merger.appendNotice(2)
+	if !merger.mustClose {
+		t.Error("the client stays connected after a gap that its protocol cannot report")
+	}
+}

@@ -37,3 +37,12 @@ func TestWebSocketMessageIsOneFrame(t *testing.T) {
 		}
 	}
 }
+
+func TestEncodingWithoutNoticesGetsNone(t *testing.T) {
+	t.Parallel()
+	l := newFakeLoop(t.Fatalf).loop
+	v := variant(l.g.encodings.number(Encoding(linked{})))
+	if got := l.encoder.AppendNotices(l, []byte("before"), v, "k", make([]Notice, 1)); string(got) != "before" {
+		t.Errorf("AppendNotices() = %q, want the buffer unchanged", got)
+	}
+}

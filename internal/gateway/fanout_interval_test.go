@@ -192,3 +192,68 @@ func TestFollowerRunsAfterAllEarlierMessages(t *testing.T) {
 		}
 	})
 }
+
+func TestFollowerWaitsForThePassInProgress(t *testing.T) {
+	withInterval(t, []string{"a"}, func(f *intervalLoop) {
+		time.Sleep(testInterval)
+		f.keys.post("a", false)
+		f.loop.drainQueue()
+		f.loop.fanout.Run(f.loop, 1)
+
+		key, seen := f.keys.keys["a"], int64(0)
+		f.loop.fanout.AfterPosted(f.loop, key.channel, key.ref, func(*loop) { seen = f.readers[2].seen })
+		f.turn()
+		f.turn()
+		if seen != key.last {
+			f.t.Errorf("the follower ran when the last subscriber had the message %d, want %d", seen, key.last)
+		}
+	})
+}
+
+func TestFollowerRunsAtOnceWithoutSubscribers(t *testing.T) {
+	t.Parallel()
+	f, hasRun := newFakeLoop(t.Fatalf, "a"), false
+	f.loop.fanout.AfterPosted(f.loop, f.keys.keys["a"].channel, 1, func(*loop) { hasRun = true })
+	if !hasRun {
+		t.Error("the follower has not run")
+	}
+}
+
+func TestWaitingMessagePrecedesANoticeOnlyIfItIsDue(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name                    string
+		join                    Join
+		size                    int
+		onlyReads               bool
+		beforeDrain, beforeKick bool
+	}{
+		{name: "a subscriber", size: 1, beforeDrain: true, beforeKick: true},
+		{name: "a full pass", size: maxPassBytes, beforeDrain: true},
+		{name: "a filter", size: 1, join: Join{Filter: colorFilter("blue")}},
+		{name: "a catch-up", size: 1, join: Join{Resume: true}},
+		{name: "a blocking read", size: 1, onlyReads: true},
+	} {
+		for why, want := range map[Reason]bool{Draining: tt.beforeDrain, Kicked: tt.beforeKick} {
+			f := newRedisLoop(t)
+			f.g.limits.Load().Namespaces = namespace.New(namespace.Defaults{}, namespace.Namespace{SendInterval: new(testInterval)})
+			c := f.dialWith(plainProtocol{})
+			f.joinNow(c, tt.join)
+			if tt.onlyReads {
+				c.first.kinds = follows
+			}
+			f.pushColored(strings.Repeat("x", tt.size), "red", time.Hour)
+			f.drainQueue()
+
+			if why == Draining {
+				f.fanout.FlushTo(f.loop, c)
+			} else {
+				f.fanout.FlushBeforeKick(f.loop, c, &c.first, why)
+			}
+			f.sender.Flush(f.loop)
+			if got := f.got[c.fd].Len() > 0; got != want {
+				t.Errorf("%s, %v: the message is sent: %t, want %t", tt.name, why, got, want)
+			}
+		}
+	}
+}

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -204,5 +205,21 @@ func TestPauseAfterJoinedFramesIsTheirShareOfPass(t *testing.T) {
 		if got := set.pauseAfterJoined(tt.elapsed); got != tt.want {
 			t.Errorf("after a pass of %v with %d joined writes, the pause is %v, want %v", tt.elapsed, tt.joinedWrites, got, tt.want)
 		}
+	}
+}
+
+func TestLongMessageThatDoesNotShrinkKeepsItsFrame(t *testing.T) {
+	t.Parallel()
+	f, noise := newRedisLoop(t), make([]byte, 2*minCompressedBytes)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	c := f.addViewers(minJoiningAudience, Join{Encoding: joinable{}})
+	c.flags |= isBinary
+
+	f.pushComments(20)
+	f.pushColored(string(noise), "red", 0)
+	f.pushComments(20)
+	f.turn()
+	if got := len(f.takeFrames(c)); got != 3 {
+		t.Errorf("a viewer got %d frames, want 3", got)
 	}
 }

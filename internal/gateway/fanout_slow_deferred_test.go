@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"testing"
@@ -211,4 +213,193 @@ func TestKickSendsDeferredMessagesToFastClient(t *testing.T) {
 			t.Errorf("got %d of 1000 comments", n)
 		}
 	})
+}
+
+func TestSlowClientsShareTheirDeferredMessages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var used [2]int64
+		for others := range used {
+			p := newPhone(t, 0, namespace.SlowDrop, false)
+			for range others {
+				p.f.subscribeWith(Join{Encoding: linked{}})
+			}
+			p.push("k", "comment", 100, 0)
+			used[others] = p.f.memory.Ledger.Total()
+		}
+		if used[1] > used[0]*3/2 {
+			t.Errorf("one client uses %d bytes, and two use %d", used[0], used[1])
+		}
+	})
+}
+
+func TestPollServesManyClientsOverSeveralTurns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPhone(t, 0, namespace.SlowDrop, false)
+		var last *conn
+		for range publisherWrites {
+			last = p.f.subscribeWith(Join{Encoding: linked{}})
+		}
+		p.push("k", "comment", 100, 0)
+		p.acknowledged = p.f.got[last.fd].Len()
+
+		p.f.slow.poll(p.f.loop)
+		if last.deferred() == nil {
+			t.Error("all clients were served in one step")
+		}
+		p.f.turn()
+		if n := strings.Count(p.f.got[last.fd].String(), "comment"); n != 100 {
+			t.Errorf("the last client got %d of 100 comments", n)
+		}
+	})
+}
+
+func TestOtherSubscriptionsDoNotDisturbDeferredMessages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPhone(t, fastSpeed, namespace.SlowDrop, false)
+		p.f.subs.Subscribe(p.f.loop, p.c, []Join{{Key: "k2", Encoding: linked{}}, {Key: "k3", Encoding: linked{}, Filter: colorFilter("red")}})
+		p.push("k", "comment", 100, 0)
+		p.push("k2", "like", 100, 0)
+		Session{p.f.loop, p.c}.Unsubscribe("k2", Live)
+		Session{p.f.loop, p.c}.Unsubscribe("k3", Live)
+		p.advance(time.Second)
+		if comments, likes := p.count("comment"), p.count("like"); comments != 100 || likes != 0 {
+			t.Errorf("got %d comments and %d likes, want 100 and 0", comments, likes)
+		}
+	})
+}
+
+func TestKickSendsOnlyStoredMessagesToSlowClient(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPhone(t, 0, namespace.SlowDrop, false)
+		p.push("k", "comment", 100, 0)
+		p.push("k", "bid", 1, time.Hour)
+		p.f.slow.linkOf(p.c).slowUntil = time.Hour
+		p.f.got[p.c.fd].Reset()
+
+		p.f.disconnect(p.c, Kicked, 0)
+		if got := p.f.got[p.c.fd].String(); strings.Contains(got, "comment") || !strings.Contains(got, "bid") {
+			t.Errorf("got %.80q, want only the bid", got)
+		}
+	})
+}
+
+func TestDeferredMessagesAreNotDeliveredAfterAFailedWrite(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for name, send := range map[string]func(*slowPolicies, *loop, *conn){"Flush": (*slowPolicies).Flush, "Continue": (*slowPolicies).Continue} {
+			p := newPhone(t, 0, namespace.SlowDrop, false)
+			p.push("k", "comment", 100, 0)
+			p.push("k", "bid", 100, time.Hour)
+			p.fails[p.c.fd], p.f.start = true, p.f.start.Add(-2*shortDeferral)
+
+			send(&p.f.slow, p.f.loop, p.c)
+			if n := p.f.g.Stats.Delivered.Load(); p.c.why != Failed || n > 110 {
+				t.Errorf("%s: the reason is %q after %d deliveries, want a failure among the first bids", name, p.c.why, n)
+			}
+		}
+	})
+}
+
+func TestOnlyAValueOfACacheReplacesStoredMessages(t *testing.T) {
+	t.Parallel()
+	f, cache := newRedisLoop(t), &namespace.Policy{SlowConsumers: namespace.SlowLatest, Cache: true}
+	for _, tt := range []struct {
+		kinds             kindSet
+		readsStream, want bool
+	}{{kinds: liveKinds, want: true}, {kinds: pattern}, {kinds: liveKinds, readsStream: true}} {
+		c := f.dialWith(readingStreams{wantsControls: tt.readsStream})
+		if got := rulesFor(f.loop, c, &subscription{kinds: tt.kinds}, cache).skipsStored; got != tt.want {
+			t.Errorf("%+v: stored messages may be skipped: %t", tt, got)
+		}
+	}
+}
+
+func TestNewestValueOfACacheWaitsWithinItsOwnLimit(t *testing.T) {
+	t.Parallel()
+	const limit = 1000
+	pass := &deferredPass{fanoutPass: &fanoutPass{current: []*message.Message{{Expires: message.Never}}}}
+	q := &deferredQueue{slowRules: slowRules{keepsNewest: true, skipsStored: true}, parts: []deferredPart{{pass, 0}}, stored: 1}
+	for bytes, want := range map[int]fate{2 * limit: waits, 2*limit + 1: isSent} {
+		if got := q.fateOfOldest(time.Hour, true, bytes, limit); got != want {
+			t.Errorf("with %d deferred bytes, fateOfOldest() = %d, want %d", bytes, got, want)
+		}
+	}
+}
+
+// deferPass defers pass.current[first:] for the first subscription of c.
+func (f *redisLoop) deferPass(c *conn, pass *fanoutPass, first int) *deferredQueue {
+	q := &deferredQueue{ref: c.first.ref}
+	f.slow.startDeferring(f.loop, c, 0).push(f.loop, q, deferredPart{pass.lastingCopy(0), first})
+	return q
+}
+
+func TestDeferredPassIsJoinedOnlyIfAllOfItIsDue(t *testing.T) {
+	t.Parallel()
+	const all = 200
+	for _, tt := range []struct {
+		name             string
+		first, room      int
+		seen             int64
+		expires          time.Time
+		kinds            kindSet
+		lacksCompression bool
+		want             int
+	}{
+		{name: "a whole pass", want: all},
+		{name: "the rest of a pass", first: 1, want: 1},
+		{name: "the client has the first message", seen: 1},
+		{name: "only a blocking read is left", kinds: follows},
+		{name: "a pattern", kinds: pattern, want: 1},
+		{name: "stored messages", expires: message.Never, want: 1},
+		{name: "no compression", lacksCompression: true, want: 1},
+		{name: "little room", room: 1, want: 1},
+	} {
+		f, pass := newRedisLoop(t), &fanoutPass{joins: true}
+		c := f.addViewers(1, Join{Encoding: joinable{}})
+		c.first.seen, c.first.kinds = tt.seen, cmp.Or(tt.kinds, c.first.kinds)
+		if tt.lacksCompression {
+			c.flags &^= deflates
+		}
+		for i := range byte(all) {
+			payload := fmt.Appendf(nil, "%x", sha256.Sum256([]byte{i}))
+			pass.current = append(pass.current, &message.Message{ID: int64(i) + 1, Payload: payload, Expires: tt.expires})
+		}
+
+		sendNext(f.loop, c, f.deferPass(c, pass, tt.first), cmp.Or(tt.room, maxWrite))
+		f.sender.Flush(f.loop)
+		if got := strings.Count(strings.Join(f.takeFrames(c), ""), "\n"); got != tt.want {
+			t.Errorf("%s: one write has %d messages, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestDeferredMessageHasItsPrefix(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.subscribeWith(Join{Encoding: positioned{}})
+	m := &message.Message{ID: c.first.seen + message.IDStep, Payload: []byte("hi")}
+	sendOldest(f.loop, c, f.deferPass(c, &fanoutPass{current: []*message.Message{m}}, 0))
+	f.sender.Flush(f.loop)
+	f.want(c, fmt.Sprintf("P [%d]\nM k %[1]d hi\n", m.ID))
+}
+
+func TestSlowClientThatCannotCatchUpIsClosed(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		state state
+		kinds kindSet
+		want  Reason
+	}{{open, liveKinds, 0}, {open, pattern, Slow}, {flushing, liveKinds, Slow}} {
+		f := newRedisLoop(t)
+		c := f.subscribeWith(Join{Encoding: plain{}})
+		c.state, c.first.kinds = tt.state, tt.kinds
+		switchToCatchUp(f.loop, c, &c.first, 0, nil)
+		if c.why != tt.want {
+			t.Errorf("%+v: the reason for closing is %q", tt, c.why)
+		}
+	}
 }

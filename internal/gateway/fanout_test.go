@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -155,5 +157,43 @@ func TestAClientStaysPublicAfterAMessage(t *testing.T) {
 	f.runUntilIdle()
 	if kind := f.openConns()[0].kind(); kind != Public {
 		t.Errorf("after a message, the connection counts as one to the %v listener", kind)
+	}
+}
+
+func TestPassesWaitForMemoryUnlessTheNodeStops(t *testing.T) {
+	t.Parallel()
+	for _, stops := range []bool{false, true} {
+		l := newOverfullLoop(t, 1)
+		l.g.sockets.shortAt.Store(1)
+		l.drain.shuttingDown = stops
+		if waits := l.fanout.waitsForQueues(l); waits == stops {
+			t.Errorf("the node stops = %t: waitsForQueues() = %t", stops, waits)
+		}
+	}
+}
+
+func TestLoopKeepsFewSmallPassesAfterABurst(t *testing.T) {
+	t.Parallel()
+	l := newFakeLoop(t.Fatalf).loop
+	large := &fanoutPass{pending: make([]*message.Message, 0, maxSpareItems+1)}
+	l.fanout.finished = []*fanoutPass{large}
+	for range maxSparePasses + 1 {
+		l.fanout.finished = append(l.fanout.finished, new(fanoutPass))
+	}
+	l.fanout.Recycle(l)
+	if n, hasLarge := len(l.fanout.spare), slices.Contains(l.fanout.spare, large); n != maxSparePasses || hasLarge {
+		t.Errorf("%d passes are kept, including the large one: %t; want %d small ones", n, hasLarge, maxSparePasses)
+	}
+}
+
+func TestLargeMessageSharesTheWriteOfItsPrefix(t *testing.T) {
+	t.Parallel()
+	f, writes := newRedisLoop(t), 0
+	f.subscribeWith(Join{Encoding: positioned{}})
+	f.engine.onWrite = func(int32, []byte) { writes++ }
+	f.push("k", strings.Repeat("x", maxCopies))
+	f.turn()
+	if writes != 1 {
+		t.Errorf("the message needed %d writes, want 1", writes)
 	}
 }

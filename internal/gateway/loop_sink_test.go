@@ -40,3 +40,31 @@ func TestFlushLeavesALongQueueToTheLoop(t *testing.T) {
 		}
 	}
 }
+
+func TestFlushWakesTheLoopIfMoreConnectionsMustBeClosed(t *testing.T) {
+	t.Parallel()
+	l := newOverfullLoop(t, publisherWrites+1)
+	counter := &wakeCounter{poller: l.poll}
+	l.poll = counter
+	l.do(func(*loop) {})
+	if counter.wakes != 1 {
+		t.Errorf("the loop was woken %d times, want 1", counter.wakes)
+	}
+}
+
+func TestMovedKeyDisconnectsOnlySubscribersWithoutRelay(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	direct, withRelay := f.subscribeWith(Join{Encoding: plain{}}), f.subscribeWith(Join{Encoding: plain{}, Relay: true})
+	reading, failed := f.dial(), f.subscribeWith(Join{Encoding: plain{}})
+	f.send(reading, "XREAD BLOCK 3600000 STREAMS k $")
+	f.runJobs()
+	f.close(failed, Failed)
+
+	closed := make(chan int, 1)
+	f.DisconnectMoved(f.subs.Set(direct.first.ref).channel, direct.first.ref, closed)
+	f.turn()
+	if n := <-closed; n != 1 || direct.why != WrongNode || withRelay.why != 0 || reading.why != 0 {
+		t.Errorf("%d clients are counted, with the reasons %q, %q and %q; want only the first, with %q", n, direct.why, withRelay.why, reading.why, WrongNode)
+	}
+}

@@ -90,3 +90,46 @@ func TestPanicInLoopEndsProcess(t *testing.T) {
 		t.Errorf("the process ended with %v and printed:\n%s\nwant it to end with a panic", err, out)
 	}
 }
+
+// eventlessPoller is a poller whose sockets never have events.
+type eventlessPoller struct{ poller }
+
+func (eventlessPoller) dispatch(*loop) {}
+
+func TestLoopStaysBusyUntilAllReadsHaveTimedOut(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	f.poll = eventlessPoller{f.engine}
+	for range turnBudget + 1 {
+		f.send(f.dial(), "XREAD BLOCK 3600000 STREAMS k $")
+	}
+	for _, read := range f.blockedReads.deadlines {
+		read.deadline = time.Time{}
+	}
+
+	for f.loop.turn() {
+		continue
+	}
+	if n := len(f.blockedReads.deadlines); n > 0 {
+		t.Errorf("the loop is idle, although %d reads are overdue", n)
+	}
+}
+
+func TestLoopStaysBusyUntilItIsWithinTheMemoryLimit(t *testing.T) {
+	t.Parallel()
+	l := newOverfullLoop(t, turnBudget+1)
+	l.poll = eventlessPoller{l.poll}
+	for l.turn() {
+		continue
+	}
+	if used := l.g.memory.Used(); used > l.g.memory.Limit() {
+		t.Errorf("the loop is idle, although %d bytes are used", used)
+	}
+}
+
+func TestLoopWithoutConnectionsFindsNone(t *testing.T) {
+	t.Parallel()
+	if c := newFakeLoop(t.Fatalf).loop.findOrEnded(id{index: 1 << 20, gen: 1}); c != nil {
+		t.Errorf("findOrEnded() = %+v, want nil", c)
+	}
+}

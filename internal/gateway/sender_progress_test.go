@@ -53,6 +53,10 @@ func TestLateClientIsExcusedOnlyWhileItAcknowledges(t *testing.T) {
 	expect("the socket is full, and has stalled", false)
 	e.Progress = poll.Progress{}
 	expect("the socket is full, and reports nothing", true)
+	f.start = f.start.Add(-2 * maxTransfer)
+	expect("the socket has been full for minutes", false)
+	e.makeWritable(f.loop, c)
+	expect("the socket has taken everything, and reports nothing", false)
 
 	f.closeNow(c, HeartbeatTimeout)
 	if len(f.sender.late) > 0 {

@@ -85,3 +85,15 @@ func allBytes(chunks []chunk) (all []byte) {
 	}
 	return all
 }
+
+func TestIterationOverAQueueCanStopEarly(t *testing.T) {
+	t.Parallel()
+	q, calls := outputQueue{chunks: []chunk{{bytes: []byte("a")}, {bytes: []byte("b")}}}, 0
+	q.front(2)(func([]byte) bool {
+		calls++
+		return false
+	})
+	if calls != 1 {
+		t.Errorf("the iteration has yielded %d chunks, want 1", calls)
+	}
+}

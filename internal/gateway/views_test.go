@@ -308,3 +308,31 @@ func TestCacheRecoveryFindsNewestMatch(t *testing.T) {
 		}
 	}
 }
+
+// An earlier catch-up has left the message 8 as the base of the view.
+func TestPatchFollowsACatchUpOnlyIfTheViewHasItsLastMessage(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name string
+		last message.Message
+		want bool
+	}{
+		{"a newer message", message.Message{ID: 12, Payload: []byte("b")}, true},
+		{"the same content", message.Message{ID: 4, Payload: []byte("a")}, true},
+		{"another payload", message.Message{ID: 4, Payload: []byte("b")}, false},
+		{"another form", message.Message{ID: 4, Payload: []byte("a"), Form: message.Fields}, false},
+	} {
+		f := newRedisLoop(t)
+		c := f.subscribeWith(Join{Encoding: patching{count: new(int)}})
+		for _, m := range []*message.Message{{ID: 8, Payload: []byte("a")}, &tt.last} {
+			f.views.SetBase(c, c.first.ref, m)
+			f.views.ShareBase(f.loop, c, &c.first)
+		}
+
+		f.pushColored("live", "red", 0)
+		f.turn()
+		if got := f.got[c.fd].String(); strings.HasPrefix(got, "D ") != tt.want {
+			t.Errorf("%s: the client got %q, want a patch: %t", tt.name, got, tt.want)
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package gateway
+
+import (
+	"encoding/binary"
+	"testing"
+	"time"
+)
+
+// TCP has acknowledged all of the 100 kB that were written.
+func TestRoomOnALink(t *testing.T) {
+	t.Parallel()
+	slow := link{arrived: 100_000, slowUntil: time.Hour}
+	answered := link{arrived: 99_000, pinged: 99_000, ponged: 99_000, usesPongsUntil: time.Hour}
+	for _, tt := range []struct {
+		name    string
+		link    link
+		isShort bool
+		change  func(*conn)
+		want    int
+	}{
+		{name: "idle", link: link{arrived: 100_000}, want: baseWindow},
+		{name: "closed", change: func(c *conn) { c.flags |= ended }},
+		{name: "shortage", isShort: true, want: maxWrite},
+		{name: "shortage on a slow link", link: slow, isShort: true, want: slowBaseWindow},
+		{name: "held-back output on a slow link", link: slow, isShort: true, change: func(c *conn) { c.out = new(outputQueue) }},
+		{name: "an unanswered ping", link: link{arrived: 90_000, pinged: 99_000, ponged: 90_000, usesPongsUntil: time.Hour}, want: baseWindow - 10_000},
+		{name: "no unanswered ping", link: answered, want: baseWindow},
+		{name: "deferred messages", link: answered, change: func(c *conn) { c.ensureAux().deferred = new(deferredMessages) }, want: baseWindow - 1000},
+	} {
+		f, _, e := newReceivingConn(t)
+		c := f.add(&Listener{kind: Public}, 2)
+		e.Acknowledged, e.Unacknowledged = 100_000, 0
+		*f.slow.linkOf(c) = tt.link
+		if tt.isShort {
+			f.g.sockets.shortAt.Store(1)
+		}
+		if tt.change != nil {
+			tt.change(c)
+		}
+		if got := f.slow.measureRoom(f.loop, c, 0); got != tt.want {
+			t.Errorf("%s: measureRoom() = %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestLinkIsPingedOnlyBehindAProxyAndAfterEnoughOutput(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		hasProxy bool
+		written  uint64
+		want     string
+	}{
+		{true, minPingedBytes, "\x89\x08\x00\x00\x00\x00\x00\x00\x08\x00"},
+		{true, minPingedBytes - 1, ""},
+		{false, minPingedBytes, ""},
+	} {
+		f := newRedisLoop(t)
+		c, k := f.dialWith(plainProtocol{}), link{written: tt.written}
+		c.flags |= isWebSocket
+		f.peers.SetOrigin(c, origin{hasProxyHeader: tt.hasProxy})
+		k.ping(f.loop, c, 0)
+		f.turn()
+		f.want(c, tt.want)
+	}
+}
+
+func TestOnlyAPongThatAnswersAPingAcknowledgesOutput(t *testing.T) {
+	t.Parallel()
+	number := func(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
+	for payload, want := range map[string]uint64{number(5000): 5000, number(5001): 0, number(5000) + "x": 0, "": 0} {
+		var policies slowPolicies
+		c := new(conn)
+		k := policies.linkOf(c)
+		k.pinged = 5000
+		policies.HandlePong(c, []byte(payload))
+		if k.ponged != want {
+			t.Errorf("the pong %q has acknowledged %d bytes, want %d", payload, k.ponged, want)
+		}
+	}
+}
