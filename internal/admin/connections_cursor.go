@@ -24,7 +24,7 @@ func (p connectionCursor) id() string { return p.node + "-" + strconv.FormatUint
 
 func parseConnectionID(id string) (p connectionCursor, ok bool) {
 	at := strings.LastIndexByte(id, '-')
-	if at < 0 {
+	if at <= 0 { // Without the name of a node, a question would go to all nodes.
 		return p, false
 	}
 	number, err := strconv.ParseUint(id[at+1:], 36, 64)

@@ -37,6 +37,7 @@ func TestDisconnectIsAuditedWithTheUserAndAllKeys(t *testing.T) {
 		{"n1-5", ada.Keys[:1], ada},
 		{"n1-0", nil, Connection{}},
 		{"n1-toolongforanumber", ada.Keys[:1], Connection{}},
+		{"-5", ada.Keys[:1], Connection{}}, // A question without a node would go to all nodes.
 	} {
 		c.closeQuestion = answering[uint64](test.firstKeys)
 		r := httptest.NewRequest(http.MethodDelete, "/", nil)
