@@ -55,7 +55,7 @@ func sendOrCloseSlow(l *loop, c *conn, b []byte) bool {
 	if len(b) == 0 {
 		return false
 	}
-	if unread, _ := c.out.unread(); unread > 2*l.g.limits.Load().MaxPendingBytes {
+	if l.sender.IsBehind(l, c) && c.out.countNotice(len(b)) > 2*l.g.limits.Load().MaxPendingBytes {
 		l.closeDiscarding(c, Slow, len(b))
 		return false
 	}

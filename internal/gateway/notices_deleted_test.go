@@ -40,6 +40,46 @@ func TestBlockedReadGetsNoNoticeOfADeletion(t *testing.T) {
 	f.want(reader, "")
 }
 
+func TestNoticesHaveTwiceTheLimitOfMessages(t *testing.T) {
+	t.Parallel()
+	const limit, notice = 100, "ten bytes\n"
+	for _, tt := range []struct {
+		name                     string
+		messageBytes, replyBytes int
+		reads                    bool
+		want                     int // the number of notices that the client is sent, of 50
+	}{
+		{name: "only notices", want: 22}, // The first one is sent before the client is behind.
+		{name: "behind messages", messageBytes: limit, want: 11},
+		{name: "behind a reply, which has its own limit", replyBytes: 10 * limit, want: 21},
+		{name: "client that reads as fast, but is never up to date", replyBytes: len(notice), reads: true, want: 50},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			f, c, _ := newListingLoop(t)
+			limits := testLimits()
+			limits.MaxPendingBytes = limit
+			f.g.SetLimits(limits)
+			f.engine.full[c.fd] = true
+			f.sender.Send(f.loop, c, make([]byte, tt.messageBytes), 1)
+			f.sender.Flush(f.loop)
+			f.sender.Send(f.loop, c, make([]byte, tt.replyBytes), 0)
+			f.sender.Flush(f.loop)
+
+			sent := 0
+			for sent < 50 && sendOrCloseSlow(f.loop, c, []byte(notice)) {
+				sent++
+				f.sender.Flush(f.loop)
+				if tt.reads {
+					f.sender.HandleWritten(f.loop, c, len(notice), nil)
+				}
+			}
+			if sent != tt.want || c.hasEnded() == tt.reads {
+				t.Errorf("after %d notices, closed = %t; want %d and %t", sent, c.hasEnded(), tt.want, !tt.reads)
+			}
+		})
+	}
+}
+
 func TestReloadListsCountsOnlyTheNoticesThatSubscribersGet(t *testing.T) {
 	t.Parallel()
 	f, healthy, slow := newListingLoop(t)

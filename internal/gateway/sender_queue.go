@@ -16,6 +16,7 @@ type outputQueue struct {
 	chunks   []chunk // the pending output, oldest first; never empty
 	messages int     // number of pending messages in chunks
 	bytes    int     // size of the chunks that contain messages
+	notices  int     // size of the unread notices, or more; see countNotice
 
 	// These fields tell held-back output from unread output; see sender_limits.go.
 	heldMessages, heldBytes int           // the part of the previous two fields that is held back
@@ -176,6 +177,16 @@ func (q *outputQueue) countHeld(c chunk, isHeld bool) {
 		q.heldBytes += len(c.bytes)
 		q.heldMessages += int(c.messages)
 	}
+}
+
+// countNotice records that a notice of the given size will be pushed, and returns the unread bytes
+// of messages and notices before it. Writes leave q.notices unchanged, so it first lowers that
+// amount to the output without messages that is left in q.
+func (q *outputQueue) countNotice(size int) (unread int) {
+	earlier := min(q.notices, q.size-q.bytes)
+	q.notices = earlier + size
+	unread, _ = q.unread()
+	return unread + earlier
 }
 
 // concat returns all bytes of q as one slice.
