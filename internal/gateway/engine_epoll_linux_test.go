@@ -189,3 +189,11 @@ func TestHandoverLeavesKeepAliveOff(t *testing.T) {
 		t.Errorf("SO_KEEPALIVE = %d, %v, want 0", isOn, err)
 	}
 }
+
+func TestConnectionWithoutTCPSocketStaysOutOfEpoll(t *testing.T) {
+	t.Parallel()
+	pipe, _ := net.Pipe()
+	if fd, err := newIdleGateway(Config{Engine: EngineEpoll}).takeDescriptor(pipe); fd != -1 || err != nil {
+		t.Errorf("takeDescriptor = %d, %v, want -1, nil", fd, err)
+	}
+}

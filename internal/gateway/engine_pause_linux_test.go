@@ -47,3 +47,23 @@ func TestInputDuringPauseIsReportedOnce(t *testing.T) {
 	}
 	l.close(c, Shutdown)
 }
+
+func TestAcceptingResumesAsSoonAsConnectionsHaveSettled(t *testing.T) {
+	t.Parallel()
+	g, _, _ := newTestGateway(t, EngineEpoll)
+	defer g.Run(canceledContext())
+	l := g.loops[0]
+	e := l.poll.(*epoll)
+	e.paused = true
+
+	g.limiter.Assigning.Add(maxInTransition)
+	e.dispatch(l)
+	if !e.paused {
+		t.Error("the loop accepts although too many connections wait for their loops")
+	}
+	g.limiter.Assigning.Add(-maxInTransition)
+	e.dispatch(l)
+	if e.paused {
+		t.Error("the loop still does not accept after the connections have reached their loops")
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -35,7 +36,9 @@ func TestHTTP2RefusesWhatDoesNotFitIntoItsShares(t *testing.T) {
 
 func TestHTTP2ConnectionOutlastsOnlyRefusalsOfOneRequest(t *testing.T) {
 	t.Parallel()
-	for status, want := range map[int]string{http.StatusForbidden: "", http.StatusMisdirectedRequest: "close", http.StatusServiceUnavailable: "close"} {
+	for status, want := range map[int]string{
+		http.StatusForbidden: "", http.StatusUnauthorized: "close", http.StatusMisdirectedRequest: "close", http.StatusServiceUnavailable: "close",
+	} {
 		w := http2Writer{ResponseWriter: httptest.NewRecorder()}
 		w.Header().Set("Connection", "close")
 		w.WriteHeader(status)
@@ -117,5 +120,52 @@ func TestLateRefillOfAStreamDoesNothing(t *testing.T) {
 	s.refill(f.loop)
 	if output := s.take(nil); len(output) > 0 {
 		t.Errorf("the stream has the output %q, want none", output)
+	}
+}
+
+// A running timer would keep the stream and its connection in memory.
+func TestFinishedStreamLeavesNoTimer(t *testing.T) {
+	t.Parallel()
+	f, s := newPipeStream(t, 0)
+	if err := f.ln.adoptStream(s, origin{}, func(*loop, *conn) {}); err != nil {
+		t.Fatal(err)
+	}
+	f.turn()
+	s.end()
+	s.finish()
+	f.turn()
+	if wasRunning := s.abortTimer.Stop(); wasRunning {
+		t.Error("the timer that resets the stream still runs after the request has ended")
+	}
+}
+
+func TestIdleStreamKeepsNoLargeBuffer(t *testing.T) {
+	t.Parallel()
+	s := &http2Stream{buffer: []byte("last message")}
+	s.take(make([]byte, streamBuffer))
+	if got := cap(s.buffer); got > maxIdleStreamBuffer {
+		t.Errorf("the stream keeps %d bytes, want at most %d", got, maxIdleStreamBuffer)
+	}
+}
+
+// brokenResponse is a response whose methods return the given errors.
+type brokenResponse struct {
+	http.ResponseWriter
+	writeErr, flushErr error
+}
+
+func (w brokenResponse) Write([]byte) (int, error) { return 0, w.writeErr }
+func (w brokenResponse) FlushError() error         { return w.flushErr }
+
+// If send waits for more output, synctest reports a deadlock.
+func TestStreamStopsSendingAfterAnError(t *testing.T) {
+	t.Parallel()
+	for _, w := range []brokenResponse{{writeErr: net.ErrClosed}, {flushErr: net.ErrClosed}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &http2Stream{buffer: []byte("HTTP/1.1 200 OK\r\n\r\nmessage")}
+			s.changed.L = &s.mu
+			w.ResponseWriter = httptest.NewRecorder()
+			s.send(t.Context(), w)
+		})
 	}
 }

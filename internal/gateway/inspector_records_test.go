@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -60,6 +61,35 @@ func TestRecordOfHeartbeatTimeoutSaysHowLongTheClientWasSilent(t *testing.T) {
 	f := newRecordedClient(t)
 	f.start = f.start.Add(-time.Minute)
 	if got := f.closeForRecord(HeartbeatTimeout, "k"); got.Silent < time.Minute {
+		t.Errorf("the record is %+v, want a silence of a minute", got)
+	}
+}
+
+func TestKeysBeyondTheLimitOfAConnectionShareOneRecord(t *testing.T) {
+	t.Parallel()
+	for key, wantUncertain := range map[string]bool{"last": false, "beyond": true} {
+		f := newRecordedClient(t)
+		for i := range maxRecorded - 2 {
+			f.join(Join{Key: strconv.Itoa(i)})
+		}
+		var joins []Join
+		for _, name := range []string{"k", "last", "beyond", "far beyond"} { // The client already has "k".
+			joins = append(joins, Join{Key: name, Encoding: plain{}})
+		}
+		f.run(func() { f.subs.Subscribe(f.loop, f.session.c, joins) })
+
+		if got := f.closeForRecord(PeerClosed, key); got.IsKeyUncertain != wantUncertain {
+			t.Errorf("the record of %q is %+v, want IsKeyUncertain to be %t", key, got, wantUncertain)
+		}
+	}
+}
+
+func TestRecordOfClientBehindAProxySaysHowLongItHasBeenSilent(t *testing.T) {
+	t.Parallel()
+	f := newRecordedClient(t)
+	f.peers.SetOrigin(f.session.c, origin{forwarded: true})
+	f.start = f.start.Add(-time.Minute)
+	if got := f.inspector.currentRecord(f.loop, f.session.c, "k"); got.Silent < time.Minute {
 		t.Errorf("the record is %+v, want a silence of a minute", got)
 	}
 }

@@ -54,20 +54,83 @@ func (k *congestedKeys) AwaitRoom()   { k.hasRoom = true }
 
 func TestRequestOfListenerContinuesWhenQueuesHaveSpace(t *testing.T) {
 	t.Parallel()
+	for _, isNotified := range []bool{true, false} {
+		f := newRedisLoop(t)
+		keys := &congestedKeys{Keys: f.hub}
+		f.g.cfg.Keys = keys
+		c := f.dialSpeaking(&readFunc{read: func(s Session, in []byte, do *Step) int {
+			if !s.HasQueueSpace() {
+				do.Later = true
+				return 0
+			}
+			return lineProtocol{}.Read(s, in, do)
+		}}, listensOnly)
+
+		f.sendRaw(c, "i<1>\n")
+		f.want(c, "")
+		if isNotified {
+			f.runJobs()
+		} else {
+			keys.hasRoom = true
+			f.requests.CallDue(f.loop, c)
+			f.turn()
+		}
+		f.want(c, "<1>")
+	}
+}
+
+func TestHTTPPublisherIsNotReadWhileQueuesAreFull(t *testing.T) {
+	t.Parallel()
 	f := newRedisLoop(t)
 	f.g.cfg.Keys = &congestedKeys{Keys: f.hub}
-	c := f.dialSpeaking(&readFunc{read: func(s Session, in []byte, do *Step) int {
-		if !s.HasQueueSpace() {
-			do.Later = true
-			return 0
-		}
-		return lineProtocol{}.Read(s, in, do)
-	}}, listensOnly)
-
-	f.sendRaw(c, "i<1>\n")
-	f.want(c, "")
+	c := f.dialSpeaking(lineProtocol{}, mayHandOver)
+	f.sendRaw(c, "i<1")
+	if c.flags&paused == 0 {
+		t.Error("the connection is read although the queues are full")
+	}
 	f.runJobs()
-	f.want(c, "<1>")
+	if c.flags&paused != 0 {
+		t.Error("the connection is not read although the queues have space")
+	}
+}
+
+func TestFullPipelineContinuesWhenHalfOfItIsAnswered(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.dialSpeaking(lineProtocol{}, 0)
+	for _, pushes := range []int{maxPushesInProgress, maxPushesInProgress/2 + 1, maxPushesInProgress / 2} {
+		c.ensureRequestState().pushes = pushes
+		if got, want := f.requests.mayStart(f.loop, c), pushes == maxPushesInProgress/2; got != want {
+			t.Errorf("with %d pushes in progress, a request may start: %t, want %t", pushes, got, want)
+		}
+	}
+}
+
+func TestProtocolLearnsThatItHasSeenTheStartOfARequest(t *testing.T) {
+	t.Parallel()
+	f, isPartial := newRedisLoop(t), false
+	c := f.dialSpeaking(&readFunc{read: func(s Session, _ []byte, _ *Step) int {
+		isPartial = s.IsPartial()
+		return 0
+	}}, listensOnly)
+	f.sendRaw(c, "first part")
+	f.sendRaw(c, "second part")
+	if !isPartial {
+		t.Error("IsPartial() = false for the second part, want true")
+	}
+}
+
+func TestClientThatItsProtocolFindsSlowIsClosedWithoutLingering(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	id := f.dialSpeaking(&readFunc{read: func(_ Session, in []byte, do *Step) int {
+		do.Close = Slow
+		return len(in)
+	}}, 0).id
+	f.sendRaw(f.find(id), "request")
+	if got := f.g.Stats.Closed[Slow].Load(); got != 1 || f.find(id) != nil {
+		t.Errorf("%d slow connections are closed, want this one", got)
+	}
 }
 
 func TestEndOfPushesClosesNoListener(t *testing.T) {

@@ -97,3 +97,30 @@ func TestClosedConnectionDropsTheRestOfItsMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestCloseFrameWithoutACodeGetsTheNormalCode(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.dialSpeaking(lineProtocol{}, isWebSocket)
+	f.sendRaw(c, string(clientFrame(ws.Close, true, nil)))
+	f.want(c, "\x88\x02\x03\xe8")
+}
+
+func TestCloseFrameOfADrainHasARetryTimeEvenIfItIsZero(t *testing.T) {
+	t.Parallel()
+	if got, want := closeReason(Draining, 0, ""), "draining, retry-after-ms=0"; got != want {
+		t.Errorf("the text is %q, want %q", got, want)
+	}
+}
+
+func TestControlFramesWaitWhenATurnHasDoneItsWork(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.dialSpeaking(lineProtocol{}, isWebSocket)
+	f.requests.AddEffort(maxEffortPerTurn)
+	f.input(c, clientFrame(ws.Ping, true, nil))
+	f.sender.Flush(f.loop)
+	f.want(c, "")
+	f.turn()
+	f.want(c, "\x8a\x00")
+}

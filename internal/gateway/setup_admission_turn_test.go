@@ -29,10 +29,11 @@ func TestBurstOfClientsIsAdmittedOverSeveralTurns(t *testing.T) {
 		}
 	})
 	for turns, busy := int64(1), true; busy; turns++ {
-		if want := turns * maxAdmissionsPerTurn; v.writes > want {
+		busy = l.turn()
+		// The first clients were admitted as they arrived.
+		if want := (1 + turns) * maxAdmissionsPerTurn; v.writes > want {
 			t.Fatalf("%d clients were answered in %d turns, want at most %d", v.writes, turns, want)
 		}
-		busy = l.turn()
 	}
 	if v.writes != n {
 		t.Errorf("%d clients were answered, want %d", v.writes, n)

@@ -3,10 +3,16 @@ package gateway
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"gopush/internal/base/trust"
 )
 
 func TestHeadersEndOnlyWithAnEmptyLine(t *testing.T) {
@@ -86,5 +92,82 @@ func TestFeedReachesOnlyTheSendersConnection(t *testing.T) {
 		}
 		f.turn()
 		f.want(c, tt.want)
+	}
+}
+
+func TestClientIsTheAddressThatATrustedProxyHasForwarded(t *testing.T) {
+	t.Parallel()
+	ln, r := newProxiedRequest()
+	if got, want := ln.g.ClientOf(r).Addr().String(), "198.51.100.1"; got != want {
+		t.Errorf("ClientOf = %s, want %s", got, want)
+	}
+}
+
+// requestInPlace returns a new connection whose request, with the given header, is served in place.
+func (f *redisLoop) requestInPlace(header string, handler http.HandlerFunc) *conn {
+	f.ln.ServeInPlace(&http.Server{
+		Handler:     handler,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return trust.NewContext(ctx, trust.FromConn(c)) },
+		ConnState:   func(net.Conn, http.ConnState) {},
+	}, "GET /")
+	c := f.dial()
+	f.sendRaw(c, "GET / HTTP/1.1\r\nHost: node\r\n"+header+"\r\n\r\n")
+	return c
+}
+
+func TestOpenedConnectionRemembersThatAProxyHasForwardedIt(t *testing.T) {
+	t.Parallel()
+	for header, want := range map[string]bool{"Via: 1.1 proxy": true, "Accept: */*": false} {
+		f := newRedisLoop(t)
+		c := f.requestInPlace(header, func(w http.ResponseWriter, r *http.Request) {
+			if err := f.ln.Open(w, r, plainProtocol{}, nil, []byte("head"), nil); err != nil {
+				t.Error(err)
+			}
+		})
+		if got := (Session{f.loop, c}).IsForwarded(); got != want {
+			t.Errorf("with %q, IsForwarded() = %t, want %t", header, got, want)
+		}
+	}
+}
+
+func TestResponseThatIsTruncatedInPlaceEndsAfterAPause(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newRedisLoop(t)
+		c := f.requestInPlace("Accept: */*", func(w http.ResponseWriter, _ *http.Request) { SendTruncated(w, []byte("notice")) })
+		f.want(c, "notice")
+		before := c.state
+
+		time.Sleep(truncationPause)
+		synctest.Wait()
+		f.turn()
+		if before != flushing || c.state != lingering {
+			t.Errorf("the state is %v during the pause and %v after it, want %v and %v", before, c.state, flushing, lingering)
+		}
+	})
+}
+
+func TestFeedLimitsOnlyInputThatPilesUp(t *testing.T) {
+	t.Parallel()
+	f, limits := newRedisLoop(t), testLimits()
+	limits.MaxPendingBytes = 100
+	f.g.SetLimits(limits)
+	f.g.loops = loopSet{f.loop}
+	c := f.dialSpeaking(lineProtocol{}, 0)
+	long := "i<1>" + strings.Repeat("x", limits.MaxPendingBytes) + "\n"
+	for _, step := range []struct {
+		name, input string
+		isClient    bool
+		want        Reason
+	}{
+		{"a long request and the start of another", long + "i", true, 0},
+		{"the input of another client", long, false, 0},
+		{"more input", long, true, Memory},
+	} {
+		f.g.Feed(t.Context(), numberOf(0, c.id), func(any) bool { return step.isClient }, []byte(step.input))
+		f.turn()
+		if c.why != step.want {
+			t.Fatalf("after %s, the connection is closed for %q, want %q", step.name, c.why, step.want)
+		}
 	}
 }

@@ -135,3 +135,12 @@ func TestClosingOfStalledClientsIsReportedForTenMinutes(t *testing.T) {
 		}
 	}
 }
+
+func TestStalledHTTPConnectionIsCountedWhenItIsClosed(t *testing.T) {
+	t.Parallel()
+	f, s := newPipeStream(t, 0)
+	f.g.sockets.close(busySocket{http: s.httpConn}, errHTTP2Memory)
+	if got := f.g.Stats.Closed[Memory].Load(); got != 1 {
+		t.Errorf("%d connections are counted as closed for memory, want 1", got)
+	}
+}

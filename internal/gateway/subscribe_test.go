@@ -25,6 +25,12 @@ func accessForAnn() Access {
 	})
 }
 
+// unownedKeys sends the subscribers of every key to another node.
+type unownedKeys struct{ Keys }
+
+func (unownedKeys) Receiving(string) bool                        { return false }
+func (unownedKeys) StartReceiving(context.Context, string) error { return message.ErrWrongNode }
+
 func TestSubscriptionIsRefusedWithTheReason(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -35,6 +41,8 @@ func TestSubscriptionIsRefusedWithTheReason(t *testing.T) {
 		{"no obstacle", func(*redisLoop, *Join) {}, 0},
 		{"a grant for another key", func(_ *redisLoop, j *Join) { j.Admit(grant.New(nil, grant.Request{Key: "other"})) }, TokenRefused},
 		{"an empty grant", func(_ *redisLoop, j *Join) { j.Admit(grant.Grant{}) }, TokenRefused},
+		{"another node owns the key", func(f *redisLoop, _ *Join) { f.g.cfg.Keys = unownedKeys{f.hub} }, WrongNode},
+		{"a pattern has no owner", func(f *redisLoop, j *Join) { f.g.cfg.Keys, j.Way = unownedKeys{f.hub}, Pattern }, 0},
 		{"the node stops", func(f *redisLoop, _ *Join) { f.drain.shuttingDown = true }, Shutdown},
 		{"the backend cannot be asked", func(f *redisLoop, j *Join) {
 			f.g.askers.Stop()
@@ -101,5 +109,46 @@ func TestKeysWithEqualTokensAreVerifiedTogether(t *testing.T) {
 	groups := groupByToken([]Join{{Token: "first"}, {Token: strings.Clone("first")}, {Token: "other"}})
 	if len(groups) != 2 || len(groups[0]) != 2 {
 		t.Errorf("the groups are %+v, want the first two keys together", groups)
+	}
+}
+
+func TestPrefixOfATokenIsVerifiedSeparately(t *testing.T) {
+	t.Parallel()
+	token := "header.claims.signature"
+	if groups := groupByToken([]Join{{Token: token}, {Token: token[:6]}}); len(groups) != 2 {
+		t.Errorf("the groups are %+v, want two", groups)
+	}
+}
+
+func TestDrainingNodeRefusesBeforeItChecksAToken(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	f.ln.kind, f.g.cfg.Access = Public, accessForAnn()
+	f.g.RejectSubscribers(new(Rejection))
+	if got := f.requestKey(Join{})[0].Why; got != Draining || len(f.g.pool.jobs) > 0 {
+		t.Errorf("the subscription is refused for %q with %d jobs, want %q and none", got, len(f.g.pool.jobs), Draining)
+	}
+}
+
+func TestClientThatIsClosedDuringItsTokenCheckDoesNotSubscribe(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	f.g.cfg.Access = accessForAnn()
+	c := f.dialWith(plainProtocol{})
+	f.joinNow(c, Join{})
+	f.closeGracefully(c, Kicked)
+	f.runJobs()
+	if got := f.g.Stats.Subscribed.Load(); got != 0 {
+		t.Errorf("%d clients have subscribed, want none", got)
+	}
+}
+
+func TestSubscriberThatChangesItsKeysIsCountedOnce(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	f.send(f.dial(), "SUBSCRIBE a b", "UNSUBSCRIBE a", "SUBSCRIBE c")
+	f.runJobs()
+	if got := f.g.Stats.Subscribed.Load(); got != 1 {
+		t.Errorf("%d subscribers are counted, want 1", got)
 	}
 }
