@@ -37,6 +37,7 @@ type cluster struct {
 	fails    func() bool
 	refused  string // the user who may cause no events
 	idemKeys map[string]bool
+	largest  int // the size of the largest request between nodes
 }
 
 type node struct {
@@ -190,6 +191,7 @@ func (n *node) Handle(topic string, answer peers.Handler) {
 func (n *node) Call(ctx context.Context, name, topic, request string) ([]string, error) {
 	var other *node
 	n.c.locked(func() {
+		n.c.largest = max(n.c.largest, len(request))
 		other = n.c.running[name]
 		if other != nil && n.delays {
 			handler := other.handlers[topic]

@@ -187,6 +187,9 @@ func TestSilentMemberDelaysOnlyDepartures(t *testing.T) {
 		if a.stats.Err() == nil {
 			c.t.Error("the leader reports no delay")
 		}
+		if err := b.stats.Err(); err != nil {
+			c.t.Errorf("the node that has reported the departure has the error %v, want none", err)
+		}
 		c.setMembers("a", "b")
 		c.expectAfter(2*grace, "online offline", "u")
 	})

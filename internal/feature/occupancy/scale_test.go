@@ -2,6 +2,7 @@ package occupancy_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,6 +53,27 @@ func TestReplacingANodeSendsNoNamesOfOtherNodes(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSweepAsksAboutLongNamesInSeveralRequests(t *testing.T) {
+	simulate(t, func(c *cluster, _, _, d *node) {
+		users := make([]string, 32)
+		for i := range users {
+			users[i] = fmt.Sprint(i, strings.Repeat("x", 16<<10))
+			d.Online(users[i])
+		}
+		time.Sleep(time.Second)
+
+		d.stop()
+		c.setMembers("a", "b")
+		c.expectAfter(2*grace, "online offline", users...)
+
+		var largest int
+		c.locked(func() { largest = c.largest })
+		if all := len(users) * len(users[0]); largest >= all {
+			c.t.Errorf("a request has %d bytes, want less than the %d of all names", largest, all)
+		}
+	})
 }
 
 func TestSweepCoversANodeOfThePreviousRelease(t *testing.T) {
