@@ -1,6 +1,7 @@
 package health_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -46,6 +47,37 @@ func TestFailedPushesProblemClearsAfterAMinute(t *testing.T) {
 	}
 	if found := problems(80, &accepted); len(found) > 0 {
 		t.Errorf("80 s after the last failure there are %+v", found)
+	}
+}
+
+func TestUnhealthyStoreIsReportedWithoutItsConsequences(t *testing.T) {
+	t.Parallel()
+	failed, m := 0.0, new(health.Metrics)
+	m.Add("gopush_store_healthy", func() float64 { return 0 })
+	m.Add("gopush_ready", func() float64 { return 0 })
+	m.Add(`gopush_pushes_total{outcome="failed"}`, func() float64 { return failed })
+	m.AddFailure("gopush_client_space_used_up", func() error { return errors.New("full") })
+	watch, now := health.NewWatch(m), time.Unix(1e9, 0)
+	watch.Check(now)
+
+	failed = 100
+	found := watch.Check(now.Add(time.Second))
+	if len(found) != 1 || !strings.HasSuffix(found[0].Text, "the status 503.") {
+		t.Errorf("the problems are %+v, want only store_unhealthy, without a cause", found)
+	}
+}
+
+func TestRareFailedPushesAreNoProblem(t *testing.T) {
+	t.Parallel()
+	pushes, m := 0.0, new(health.Metrics)
+	m.Add(`gopush_pushes_total{outcome="accepted"}`, func() float64 { return 0.995 * pushes })
+	m.Add(`gopush_pushes_total{outcome="failed"}`, func() float64 { return 0.005 * pushes })
+	watch, now := health.NewWatch(m), time.Unix(1e9, 0)
+	watch.Check(now)
+
+	pushes = 1000
+	if found := watch.Check(now.Add(time.Second)); len(found) > 0 {
+		t.Errorf("after 5 failures in 1000 pushes there are %+v", found)
 	}
 }
 
