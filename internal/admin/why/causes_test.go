@@ -102,6 +102,10 @@ func TestVerdictKeepsItsCause(t *testing.T) {
 			f.Stored, f.Last = nil, 0
 			f.Records = []records.Record{refusalOf("", -time.Second, records.TokenSignature)}
 		}, why.NotStored, "signed with another key or secret", ""},
+		"a key that stores nothing names its setting": {func(f *why.Facts) {
+			f.Stored, f.Last, f.Policy.IsUnstored = nil, 0, true
+			f.Records = []records.Record{refusalOf("", -time.Second, records.TokenSignature)}
+		}, why.NotStored, "raise default_expire", "expire above 0"},
 		"an expired message keeps the advice about the secret": {func(f *why.Facts) {
 			f.Stored = f.Stored[:1]
 			f.Records = []records.Record{refusalOf("", -time.Second, records.TokenSignature)}
@@ -149,7 +153,17 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 	kicked := with(left("", "kicked"), func(r *records.Record) {
 		r.Token, r.Device, r.ClosedBy = 0, "phone", &records.AdminClose{By: "ops", Reason: "spam"}
 	})
+	revoked := with(kicked, func(r *records.Record) { r.ClosedBy = &records.AdminClose{By: "ops", IsRevoked: true} })
+	offline, anonymous := left("bob", "failed"), left("", "failed")
+	killed := func(user string, before time.Duration) records.Record {
+		return with(tab(user, -hour, 0), func(r *records.Record) { r.Open, r.KilledBefore = false, afterNoon(before) })
+	}
+	back := func(user string, token uint32, after, sent int64) records.Record {
+		return with(tab(user, minute, sent), func(r *records.Record) { r.Token, r.After = token, after })
+	}
 
+	expired := func(f *why.Facts) { f.Stored = nil }
+	onlyBob := func(f *why.Facts) { f.User = "bob" }
 	cache := func(f *why.Facts) { f.Policy.IsCache = true }
 	newerCache := func(f *why.Facts) { f.Policy.IsCache, f.Stored, f.Last = true, storedMessages(m0, m1, m2), m2 }
 	unstored := func(f *why.Facts) { f.Stored, f.Last, f.Policy.IsUnstored = nil, 0, true }
@@ -191,6 +205,65 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 			tabs: tabs{alice, with(stalled, func(r *records.Record) { r.IsKeyUncertain = true })}, outcome: why.Delivered, want: "is not known, because that client subscribes to patterns",
 		},
 
+		"revoked":             {tabs: tabs{revoked}, outcome: why.Waiting, want: `ago: its token was revoked by "ops".`},
+		"one user is offline": {tabs: tabs{offline}, change: onlyBob, outcome: why.Waiting, want: "This user has no subscription."},
+		"confirmed through a proxy": {
+			tabs: tabs{with(proxied, func(r *records.Record) { r.Confirmed = m1 })}, outcome: why.Delivered, unwanted: "as far as the node can tell",
+		},
+		"the program of one user has stopped": {tabs: tabs{alice, closed(bob, second, "failed")}, outcome: why.Unconfirmed, want: "(sent, never acknowledged)"},
+		"a later user has missed nothing":     {tabs: tabs{tab("alice", second/2, m1), tab("bob", minute, 0)}, outcome: why.Delivered},
+
+		"a user returns after long":       {tabs: tabs{offline, resumed(10*minute+30*second, m1)}, outcome: why.Late, want: "10 min late. The client was offline."},
+		"a user returns with a new token": {tabs: tabs{offline, back("bob", 7, records.AfterAll, m1)}, outcome: why.Late, unwanted: "different client"},
+		"a client returns with its token": {tabs: tabs{anonymous, back("", anonymous.Token, records.AfterAll, m1)}, outcome: why.Late, unwanted: "different client"},
+		"a new client asks for all":       {tabs: tabs{back("", 0, records.AfterAll, m1)}, outcome: why.Late, want: "The client was offline.", unwanted: "different client"},
+		"one user subscribes again": {
+			tabs: tabs{alice, left("bob", records.Unsubscribed), resumed(minute, m1)}, outcome: why.Late, want: `The last one, user "bob"`,
+		},
+		"lost behind a proxy, then back": {
+			tabs: tabs{with(proxied, func(r *records.Record) { r.Unacknowledged = 0 }), resumed(minute, m1)}, outcome: why.Late, want: "had lost its network",
+		},
+		"lost, then back with a later ID":                            {tabs: tabs{lost, back("bob", 7, m2, 0)}, outcome: why.Unconfirmed, want: "sent the ID of a later message"},
+		"lost, then back after a gap":                                {tabs: tabs{lost, back("bob", 7, m2, 0)}, change: expired, outcome: why.Unconfirmed, want: "may have been gone"},
+		"one user is lost, then reloads":                             {tabs: tabs{alice, lost, tab("bob", minute, 0)}, outcome: why.Unconfirmed, want: "(sent, never acknowledged)"},
+		"lost, then back with an ID that another node may have sent": {tabs: tabs{lost, back("bob", 7, m1, 0)}, change: nodeLeft, outcome: why.Unconfirmed},
+
+		"killed before the push": {tabs: tabs{killed("bob", -second)}, outcome: why.Waiting, want: "has not returned since n1 was killed"},
+		"killed, then back":      {tabs: tabs{killed("bob", second), resumed(minute, m1)}, outcome: why.Late, want: "but its node was killed"},
+		"killed, then back without a user": {
+			tabs: tabs{killed("", -second), back("", anonymous.Token, records.AfterNothing, 0)}, outcome: why.Waiting, unwanted: "the user",
+		},
+		"killed, then lost": {
+			tabs: tabs{killed("bob", second), closed(resumed(minute, m1), 2*minute, "failed")}, outcome: why.Unconfirmed, want: "n1, which was killed",
+		},
+
+		"expired, then back":            {tabs: tabs{offline, resumed(minute, 0)}, change: expired, outcome: why.Gone, want: "returned 1 min after", unwanted: "does not know"},
+		"expired, and one user is back": {tabs: tabs{alice, offline, resumed(minute, 0)}, change: expired, outcome: why.Gone, want: "(no longer stored when"},
+		"expired, then refused":         {tabs: tabs{offline, refused}, change: expired, outcome: why.Gone, want: "When the client returned, it was refused"},
+		"expired after two subscriptions": {
+			tabs: tabs{closed(stalled, -minute, "slow"), closed(tab("bob", -30*second, 0), -second, "failed")}, change: expired,
+			outcome: why.Gone, want: "before the push: the network broke",
+		},
+		"expired, and records are cut off": {
+			tabs: tabs{alice, offline}, change: func(f *why.Facts) { expired(f); f.HasMoreRecords = true }, outcome: why.Unknown, want: "(offline)",
+		},
+		"expired, and others were deleted": {
+			change: func(f *why.Facts) {
+				expired(f)
+				f.Deletions = []why.Deletion{{Time: afterNoon(minute), IDs: []int64{m0}}}
+			},
+			outcome: why.Gone, want: "It has expired.",
+		},
+		"deleted with all others": {
+			change:  func(f *why.Facts) { expired(f); f.Deletions = []why.Deletion{{Time: afterNoon(minute), By: "ops"}} },
+			outcome: why.Gone, want: `deleted by "ops"`,
+		},
+
+		"the user is refused": {tabs: tabs{refused}, change: onlyBob, outcome: why.Waiting, want: `User "bob" could not subscribe`},
+		"another spelling of the user is refused": {
+			tabs: tabs{refusalOf("Bob", minute, records.OtherOwner)}, change: func(f *why.Facts) { f.User, f.Owner = "bob", "bob" },
+			outcome: why.Waiting, want: `No client could subscribe to this key: 1 attempt was refused, the last one because it came from user "Bob"`,
+		},
 		"lost, then refused":                {tabs: tabs{lost, refused}, outcome: why.Unconfirmed, want: "When the client returned, it was refused: its token had expired."},
 		"one user is lost, then refused":    {tabs: tabs{alice, lost, refused}, outcome: why.Unconfirmed, want: "(sent, never acknowledged)"},
 		"one user is connected and refused": {tabs: tabs{alice, stalled, refused}, outcome: why.Waiting, want: "(connected, but does not read)"},
@@ -211,6 +284,7 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		},
 
 		"a read without a user or connection": {reads: readAt("", minute, m0, m1), outcome: why.Waiting, want: "No client has subscribed"},
+		"a read just after the push":          {reads: readAt("bob", second/2, m0, m1), outcome: why.Delivered, want: "read the message from the history"},
 		"a read with a slow clock":            {tabs: tabs{bob}, reads: readAt("bob", -second, m0, m1), outcome: why.Delivered, unwanted: "from the history"},
 		"a read on the client's connection": {
 			tabs: tabs{with(tab("", minute, 0), func(r *records.Record) { r.Address = netip.AddrPort{} })}, reads: readAt("", minute, m0, m1),
@@ -221,6 +295,7 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		},
 
 		"cache, newest message":          {tabs: tabs{resumed(10*second, m2)}, change: newerCache, outcome: why.Delivered, want: "newest message of the cache"},
+		"cache, connected all the time":  {tabs: tabs{bob}, change: cache, outcome: why.Delivered, want: "The client was connected"},
 		"cache, replaced":                {tabs: tabs{with(tab("bob", -hour, m2), skipped)}, change: newerCache, outcome: why.Delivered, want: "Replaced by a newer message"},
 		"cache, only older ones skipped": {tabs: tabs{with(bob, skipped)}, change: cache, outcome: why.Delivered, unwanted: "Replaced"},
 		"cache, newer one unconfirmed":   {tabs: tabs{with(tab("bob", 2*minute, m2), unacknowledged)}, change: newerCache, outcome: why.Waiting},
@@ -228,7 +303,17 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		"cache, lost and back":           {tabs: tabs{lost, resumed(minute, m1)}, change: cache, outcome: why.Late},
 		"cache, too slow and back":       {tabs: tabs{slow, resumed(minute, m1)}, change: cache, outcome: why.Late},
 
-		"unstored, after a client has left": {tabs: tabs{alice, left("", "failed")}, change: unstored, outcome: why.Delivered, want: "Not counted: 1 client"},
+		"unstored, after a client has left":           {tabs: tabs{alice, left("", "failed")}, change: unstored, outcome: why.Delivered, want: "Not counted: 1 client"},
+		"unstored by its push, after a user has left": {tabs: tabs{alice, offline}, change: neverStored, outcome: why.Delivered, want: "Not counted: 1 user"},
+		"unstored, after the last one that was sent":  {tabs: tabs{stalled}, change: unstored, outcome: why.NotStored, want: "No such message was stored"},
+		"unstored by default, but perhaps stored": {
+			tabs: tabs{tab("bob", -hour, m2)}, change: func(f *why.Facts) { unstored(f); f.Last = m2 }, outcome: why.Unknown, want: `If it was pushed, it was sent to user "bob"`,
+		},
+		"never stored, and no client is known":   {change: neverStored, outcome: why.NotStored, unwanted: "No client has subscribed"},
+		"never stored, and a later one was sent": {tabs: tabs{tab("bob", -hour, m2)}, change: neverStored, outcome: why.Unknown, want: `it was sent to user "bob"`},
+		"never stored, and the start of a subscription is unknown": {
+			tabs: tabs{offline, back("bob", 7, records.AfterUnknown, m2)}, change: neverStored, outcome: why.Unknown, want: "a client may have got it", unwanted: "had ended",
+		},
 		"unstored, before the subscription": {
 			tabs: tabs{with(tab("bob", second, m2), func(r *records.Record) { r.From = m1 + 1 })}, change: unstored, outcome: why.NotStored, want: "No such message was stored",
 		},
@@ -257,11 +342,24 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		"another instance has ended before":        {change: func(f *why.Facts) { f.WasShared = afterNoon(-minute).After }, outcome: why.Waiting},
 		"a node has left, and it was sent":         {tabs: tabs{lost}, change: nodeLeft, outcome: why.Unconfirmed, want: "n2 has left"},
 		"records are cut off, and a user lacks it": {tabs: tabs{alice, stalled}, change: func(f *why.Facts) { f.HasMoreRecords = true }, outcome: why.Waiting},
+		"a node has left, and no client is known":  {change: nodeLeft, outcome: why.Unknown, want: "on the remaining nodes"},
+		"a node has left, and a user filters": {
+			tabs:    tabs{with(alice, func(r *records.Record) { r.HasFilter = true })},
+			change:  func(f *why.Facts) { nodeLeft(f); f.Positions = []why.Position{position("bob", "phone", m0)} },
+			outcome: why.Unknown, want: "Not known, because n2 has left",
+		},
 		"a node has left, and a position is behind": {
 			change: func(f *why.Facts) { nodeLeft(f); f.Positions = []why.Position{position("bob", "phone", m0)} }, outcome: why.Waiting, want: "n2 has left",
 		},
 
-		"a disconnected client can still confirm": {tabs: tabs{kicked}, change: aliceConfirmed, outcome: why.Waiting},
+		"a disconnected client can still confirm":         {tabs: tabs{kicked}, change: aliceConfirmed, outcome: why.Waiting},
+		"a client that names no device can still confirm": {tabs: tabs{anonymous}, change: aliceConfirmed, outcome: why.Waiting},
+		"a device whose position was removed cannot confirm": {
+			tabs: tabs{onDevice(anonymous, "phone")}, change: aliceConfirmed, outcome: why.Delivered, want: "Not counted: 1 client whose tokens were revoked",
+		},
+		"a banned user who is connected can still confirm": {
+			tabs: tabs{stalled}, change: func(f *why.Facts) { aliceConfirmed(f); f.IsBanned = func(string, int64) bool { return true } }, outcome: why.Waiting,
+		},
 		"a user without a ban can still confirm": {
 			tabs: tabs{left("bob", "failed")}, change: func(f *why.Facts) { aliceConfirmed(f); f.IsBanned = func(string, int64) bool { return false } }, outcome: why.Waiting,
 		},

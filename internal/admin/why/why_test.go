@@ -2,6 +2,7 @@ package why_test
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -365,10 +366,17 @@ func TestAcknowledgedUpToDoesNotCountAProxy(t *testing.T) {
 func TestVariants(t *testing.T) {
 	t.Parallel()
 	all := "\n" + strings.Join(why.Variants("User-24"), "\n") + "\n"
-	for _, want := range []string{"user-24", "User-42", "User_24", "User-2", "User-25", "User-241", "Use-24", "Uzer-24", "Userr-24", "Usear-24"} {
+	for _, want := range []string{"user-24", "User-42", "User_24", "User-2", "User-25", "User-241", "User-124", "Use-24", "Uzer-24", "Userr-24", "Usear-24"} {
 		if !strings.Contains(all, "\n"+want+"\n") {
 			t.Errorf("the variants of User-24 lack %s", want)
 		}
+	}
+}
+
+func TestEmptyKeyIsNoVariant(t *testing.T) {
+	t.Parallel()
+	if all := why.Variants("a"); slices.Contains(all, "") {
+		t.Errorf(`Variants("a") = %q, want no empty key`, all)
 	}
 }
 
