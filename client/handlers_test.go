@@ -67,9 +67,13 @@ func TestHooksCheckTheSecretAndThePath(t *testing.T) {
 		{"", "", "/refresh", "{}", "401"},
 		{"s", "s", "/refresh", "{", "400"},
 		{"s", "s", "/connect", "{}", "404"},
+		{"s", "s", "/rpc", "{}", "500 EOF"},
 		{"s", "s", "/other", "{}", "404"},
 	} {
 		hooks := client.Hooks{Secret: tc.secret, Refresh: refresh(client.RefreshResult{ExpireAt: 7}), SubRefresh: refresh(client.RefreshResult{Expired: true})}
+		hooks.RPC = func(context.Context, *client.HookRequest) (client.RPCResult, error) {
+			return client.RPCResult{}, io.EOF
+		}
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, tc.path, strings.NewReader(tc.body))
 		r.Header.Set("Gopush-Secret", tc.sent)
 		hooks.ServeHTTP(w, r)

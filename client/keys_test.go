@@ -31,6 +31,7 @@ func TestPositionNeverKeepsAPageFromRendering(t *testing.T) {
 	}{
 		"healthy":     {server: respond(200, `{"last":"5-0","position":"7-4"}`), want: "7-4"},
 		"old":         {server: respond(200, `{"last":"5-0"}`)},
+		"malformed":   {server: respond(200, `{"position":"7-4","last":5}`)},
 		"unavailable": {server: respond(503, `{"error":{"code":"unavailable"}}`)},
 		"refusing":    {server: respond(403, `{"error":{"code":"api_key_rights"}}`)},
 		"hanging":     {server: hang, delay: time.Second},

@@ -225,8 +225,8 @@ func TestPushAllRejectsMalformedResponses(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := newTestPublisher(t, "", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, response) })
-			if results, err := p.PushAll(t.Context(), []client.Push{{Key: "k"}}); err == nil {
-				t.Errorf("PushAll = %+v, want an error", results)
+			if results, err := p.PushAll(t.Context(), []client.Push{{Key: "k"}}); err == nil || results != nil {
+				t.Errorf("PushAll = %+v, %v, want only an error", results, err)
 			}
 		})
 	}
@@ -245,6 +245,15 @@ func TestBadKeysAreNotSent(t *testing.T) {
 		if _, err := p.PushAll(t.Context(), []client.Push{{Key: "k"}, {Key: key}}); err == nil || !strings.Contains(err.Error(), "number 2: bad key") {
 			t.Errorf("PushAll(%.10q) = %v, want a bad key", key, err)
 		}
+	}
+}
+
+// Without an ID, the node would remove all phones of the user.
+func TestEmptyPhoneIDIsNotSent(t *testing.T) {
+	t.Parallel()
+	p := newSimulatedPublisher(func(http.ResponseWriter, *http.Request) { t.Error("a call was made") })
+	if _, err := p.RemovePhone(t.Context(), "ada", ""); err == nil {
+		t.Error("RemovePhone has accepted an empty ID")
 	}
 }
 

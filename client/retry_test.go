@@ -341,3 +341,24 @@ func TestRefusalAfterLostResponseHasUnknownOutcome(t *testing.T) {
 		})
 	}
 }
+
+// An attempt that certainly stores nothing does not settle the outcome of an earlier one.
+func TestPushOfBatchKeepsItsUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	results := func(list ...string) func(http.ResponseWriter) {
+		return func(w http.ResponseWriter) { fmt.Fprintf(w, `{"results":[%s]}`, strings.Join(list, ",")) }
+	}
+	failed := func(code string) string { return `{"error":{"code":"` + code + `"}}` }
+	for name, responses := range map[string][]func(http.ResponseWriter){
+		"a lost response":   {dropConnection, respondError(503, "unavailable"), results(receiptJSON, failed("skipped"))},
+		"an unknown result": {results(receiptJSON, failed("unknown")), results(failed("unavailable")), respondError(401, "api_key_wrong")},
+	} {
+		p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: newFakeServer(t, respondInOrder(responses...)).URL})
+
+		got, err := p.PushAll(t.Context(), []client.Push{{Key: "a"}, {Key: "b"}})
+
+		if failure, ok := errors.AsType[*client.Error](err); len(got) != 2 || !got[0].Stored || !ok || !failure.Unknown() {
+			t.Errorf("after %s, PushAll = %+v, %v; want a stored push and an unknown outcome", name, got, err)
+		}
+	}
+}

@@ -144,11 +144,18 @@ func TestOtherCallsSendTheGatheredGroup(t *testing.T) {
 		"a scheduled push":         func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.Delay(time.Hour)) },
 		"a push for a time":        func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.At(time.Now())) },
 		"a name that is not UTF-8": func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.Replace("\xff")) },
+		"a key that seems cut off": func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "room:", nil) },
+		"an unserialized object":   func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", []byte("[object Object]")) },
+		"a quoted idempotency key": func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.IdempotencyKey(`"a"`)) },
+		"a binary idempotency key": func(ctx context.Context, p *client.Publisher) { p.Push(ctx, "k", nil, client.IdempotencyKey("\xff")) },
 		"a tag that is not UTF-8": func(ctx context.Context, p *client.Publisher) {
 			p.Push(ctx, "k", nil, client.Tags(map[string]string{"\xff": "a"}))
 		},
 		"a tagged push whose name is not UTF-8": func(ctx context.Context, p *client.Publisher) {
 			p.Push(ctx, "k", nil, client.Replace("\xff"), client.Tags(map[string]string{"a": "b"}))
+		},
+		"a tag whose value is not UTF-8": func(ctx context.Context, p *client.Publisher) {
+			p.Push(ctx, "k", nil, client.Tags(map[string]string{"a": "\xff"}))
 		},
 		"a near deadline": func(ctx context.Context, p *client.Publisher) {
 			ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
@@ -280,9 +287,16 @@ func TestSharedPushHasTheErrorOfALonePush(t *testing.T) {
 		want   client.Error
 	}{
 		{200, `{"results":[{"error":{"code":"unknown"}}]}`, client.Error{Status: 504, Code: client.CodeUnknown, RetryAfter: time.Second}},
+		{200, `{"results":[{"error":{"code":"unavailable"}}]}`, client.Error{Status: 503, Code: client.CodeUnavailable, RetryAfter: time.Second}},
+		{200, `{"results":[{"error":{"code":"skipped"}}]}`, client.Error{Status: 413, Code: client.CodeTooLarge, Message: "m"}},
+		{401, `{"error":{"code":"api_key_wrong"}}`, client.Error{Status: 413, Code: client.CodeTooLarge, Message: "m"}},
 		{502, "", client.Error{Status: 502, Message: `""`}},
 	} {
-		p := newSimulatedPublisher(func(w http.ResponseWriter, _ *http.Request) {
+		p := newSimulatedPublisher(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/v1/push" { // The push is sent again alone.
+				respondError(413, client.CodeTooLarge)(w)
+				return
+			}
 			w.WriteHeader(tt.status)
 			w.Write([]byte(tt.body))
 		})

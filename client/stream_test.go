@@ -202,6 +202,27 @@ func TestSilentWriterWatchesItsStream(t *testing.T) {
 	}
 }
 
+// The responses to its appends tell a busy writer whether its stream has ended. In a binary stream,
+// no byte waits for the rest of a character.
+func TestBusyWriterSendsOnlyAppends(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		methods := make(chan string, 100)
+		p := newSimulatedPublisher(func(_ http.ResponseWriter, r *http.Request) { methods <- r.Method })
+		w := must(p.CreateStream(t.Context(), "s", client.StreamConfig{ContentType: "application/octet-stream"}))
+		defer w.Stop()
+		<-methods
+
+		for range 4 {
+			must(w.Write([]byte{0xe2}))
+			wantError(t, "Flush", w.Flush(), nil)
+			time.Sleep(700 * time.Millisecond)
+			equal(t, "the number of requests", len(methods), 1)
+			equal(t, "the method", <-methods, http.MethodPost)
+		}
+	})
+}
+
 // The server has closed the stream, but its response to the writer takes seconds.
 func TestSlowCloseRefusesWritesAndSucceeds(t *testing.T) {
 	t.Parallel()
@@ -240,6 +261,8 @@ func TestWriterSendsNothingAfterFailedAppend(t *testing.T) {
 	}}))
 	w := must(p.CreateStream(t.Context(), "s", client.StreamConfig{}))
 	w.Write(make([]byte, 100<<10))
+	_, err := io.WriteString(w, "late")
+	wantError(t, "a later Write", err, io.ErrUnexpectedEOF)
 	wantError(t, "Close", w.Close(), io.ErrUnexpectedEOF)
 	equal(t, "appends", appends.Load(), 1)
 }
@@ -251,6 +274,30 @@ func TestReadStreamYieldsNoEmptyPieces(t *testing.T) {
 		w.Header().Set("Stream-Closed", "true")
 	})
 	equal(t, "the pieces of an empty stream", all(p.ReadStream(t.Context(), "s")), nil)
+}
+
+func TestReadStreamEndsWithItsFirstError(t *testing.T) {
+	t.Parallel()
+	for want, respond := range map[string]func(http.ResponseWriter){
+		"api_key_rights": respondError(http.StatusForbidden, "api_key_rights"),
+		"protocol":       respondStored, // The response has no offset.
+	} {
+		p := newSimulatedPublisher(func(w http.ResponseWriter, _ *http.Request) { respond(w) })
+		elements := 0
+		for data, err := range p.ReadStream(t.Context(), "s") {
+			elements++
+			if elements > 1 || err == nil || !strings.Contains(err.Error(), want) {
+				t.Fatalf("element %d is %q, %v; want only an error with %q", elements, data, err, want)
+			}
+		}
+		equal(t, "the number of elements", elements, 1)
+	}
+}
+
+func TestDeleteStreamReportsRefusal(t *testing.T) {
+	t.Parallel()
+	p := newSimulatedPublisher(func(w http.ResponseWriter, _ *http.Request) { respondError(http.StatusForbidden, "api_key_rights")(w) })
+	wantError(t, "DeleteStream", p.DeleteStream(t.Context(), "s"), client.ErrAPIKey)
 }
 
 func TestAppendToStreamIsNotRepeatedAfterAnUnknownOutcome(t *testing.T) {

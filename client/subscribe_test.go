@@ -382,6 +382,8 @@ func TestProtocolViolationCausesReconnect(t *testing.T) {
 	for name, text := range map[string]string{
 		"not RESP":               "HTTP/1.1 400 Bad Request\r\n\r\n",
 		"wrong confirmation":     "+OK\r\n",
+		"confirmation as data":   bulk("h"),
+		"retry notice as data":   bulk("r 60000"),
 		"message first":          bulk(messageJSON("1", 4, 0)),
 		"no JSON":                "+h\r\n" + bulk("hello"),
 		"no mid":                 "+h\r\n" + bulk(`{"msg":1}`),
@@ -401,6 +403,11 @@ func TestProtocolViolationCausesReconnect(t *testing.T) {
 					func(p *peer) { p.wantSub(0); p.send("+h\r\n"); p.sendMessages(0, 8); p.drain() },
 				})
 				cfg.MaxMessageBytes = 1024
+				cfg.OnDisconnect = func(err error, _ time.Duration) {
+					if name == "length too large" && !strings.Contains(err.Error(), "raise Config.MaxMessageBytes") {
+						t.Errorf("the error is %v, want the remedy", err)
+					}
+				}
 				start := time.Now()
 				wantIDs(t, collect(t, cfg, 8), 8)
 				if took := time.Since(start); took > 10*time.Second {

@@ -42,4 +42,9 @@ func TestUserKeysReportsIncompletePageAtTheEnd(t *testing.T) {
 	}
 	equal(t, "the keys", keys, []string{"a", "b", ""})
 	wantError(t, "the last element", last, client.ErrIncompleteKeys)
+
+	for key := range p.UserKeys(t.Context(), "ada", "") {
+		equal(t, "the key before a break", key, "a")
+		break
+	}
 }
