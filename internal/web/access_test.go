@@ -102,6 +102,7 @@ func TestAccess(t *testing.T) {
 		{"loopback, foreign host with a key", true, v1, []string{"Host: evil.example", "X-API-Key: s3cret"}, ""},
 		{"loopback, foreign page", true, v1, []string{"Origin: https://evil.example"}, "origin"},
 		{"loopback, page of no origin", true, v1, []string{"Origin: null"}, "origin"},
+		{"loopback, page of no origin, and no host", true, v1, []string{"Host: ", "Origin: null"}, "origin"},
 		{"loopback, origin that is no URL", true, v1, []string{"Origin: http://%zz"}, "origin"},
 		{"loopback, page of another port", true, v1, []string{"Origin: http://127.0.0.1:3000"}, "origin"},
 		{"loopback, the node's own page", true, v1, []string{"Origin: http://127.0.0.1:6970"}, ""},

@@ -15,10 +15,12 @@ func FuzzParseSingle(f *testing.F) {
 		f.Error("a push of the packages does not take the shortcut")
 	}
 	f.Add([]byte(packagePush))
+	f.Add([]byte(`{"messages":[{"payload":1`))
 	for _, members := range []string{
 		``, `"payload": null `, `"payload":[1, 2]`, `"payload":1,"key":"a"`, `"payload":1},{"payload":2`, `"key":"a,b","payload":1`,
 		`"key":"\u0061","payload":1`, `"key":","payload":1`, `"expire":1,"expire":null,"payload":"ä"`, `"expire":-1,"payload":1`,
 		`"key":a","payload":1`, `"key":"a"b","payload":1`, "\"key\":\"a\tb\",\"payload\":1",
+		"\"key\":\"\xff\",\"payload\":1",
 	} {
 		f.Add([]byte(`{"messages":[{` + members + `}]}`))
 	}

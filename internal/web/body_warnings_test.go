@@ -31,3 +31,26 @@ func TestDeepJSONIsNotCalledInvalid(t *testing.T) {
 		t.Errorf("the warning is %v, want %v", got, errDeepJSON)
 	}
 }
+
+func TestOnlyEncodedFormsGetTheirWarning(t *testing.T) {
+	t.Parallel()
+	for body, want := range map[string]error{
+		"text=hello":   errEncodedForm,
+		"user[Name]=1": errEncodedForm,
+		"hello+you%21": errEncodedForm,
+		"a|b=c":        nil,
+		"a^2=b":        nil,
+		"aGVsbG8gdQ==": nil,
+	} {
+		if got := warnAboutText([]byte(body), nil); got != want {
+			t.Errorf("the warning for %q is %v, want %v", body, got, want)
+		}
+	}
+}
+
+func TestWarningAboutOnlyTheKeyIsUnchanged(t *testing.T) {
+	t.Parallel()
+	if got := joinWarnings(errCutOffKey, nil); got != errCutOffKey {
+		t.Errorf("the warning is %v, want %v", got, errCutOffKey)
+	}
+}

@@ -106,3 +106,14 @@ func TestPublicConsoleRedirectsOnlyReads(t *testing.T) {
 		}
 	}
 }
+
+func TestPushIsAuditedOnlyIfItComesFromTheConsole(t *testing.T) {
+	t.Parallel()
+	for header, want := range map[string]bool{"Gopush-Console: 1": true, "User-Agent: curl": false} {
+		n := newFakeNode()
+		doRequest(loopback.admin(n.Config), "POST", "/v1/push/k", "1", header)
+		if log := n.log.String(); strings.Contains(log, "push a message") != want {
+			t.Errorf("after a push with %s, the log is %q; want an entry: %v", header, log, want)
+		}
+	}
+}

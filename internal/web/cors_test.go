@@ -65,3 +65,12 @@ func TestOptionsWithoutOriginDoesNotOpenStream(t *testing.T) {
 		t.Errorf("OPTIONS /events = %d, want 204", w.Code)
 	}
 }
+
+func TestPreflightOfStreamRefusesOtherPage(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode()
+	n.settings.Pages = trust.OriginPolicy{Allowed: []string{"https://shop.example"}}
+	n.Streams = []web.Route{{Pattern: "GET /events", Serve: func(http.ResponseWriter, *http.Request) error { return nil }}}
+	w := doRequest(web.Public(n.Config), "OPTIONS", "/events", "", "Origin: https://office.example")
+	wantError(t, w, "OPTIONS /events", 403, "origin")
+}

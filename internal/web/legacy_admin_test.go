@@ -1,6 +1,7 @@
 package web_test
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -146,5 +147,26 @@ func TestLegacyDelete(t *testing.T) {
 				t.Errorf("POST %s closed connections of %q, want none closed", tt.target, n.keys.kicked)
 			}
 		})
+	}
+}
+
+// deletingProcess is a server of gopush-cluster that records the keys whose messages it deletes.
+type deletingProcess struct {
+	web.LegacyMessages
+	keys []string
+}
+
+func (p *deletingProcess) DeleteFromMessageProcesses(_ context.Context, key string) error {
+	p.keys = append(p.keys, key)
+	return nil
+}
+
+func TestLegacyDeleteReachesMessageProcesses(t *testing.T) {
+	t.Parallel()
+	n, process := newFakeNode(), new(deletingProcess)
+	n.LegacyMessages = process
+	doRequest(loopback.admin(n.Config), "POST", "/1/admin/msg/del", "key=k1")
+	if !slices.Equal(process.keys, []string{"k1"}) {
+		t.Errorf("gopush-cluster has deleted the messages of %q, want k1", process.keys)
 	}
 }

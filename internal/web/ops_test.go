@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"os"
+	"os/user"
 	"slices"
 	"strings"
 	"testing"
@@ -72,6 +74,25 @@ func TestStat(t *testing.T) {
 	wantError(t, doRequest(h, "GET", "/stat?type=channel&key=a%00", ""), "GET /stat of a bad key", 400, "bad_key")
 	n.keys.err = message.ErrUnavailable
 	wantError(t, doRequest(h, "GET", "/stat?type=channel&key=k1", ""), "GET /stat with a failing store", 503, "unavailable")
+}
+
+func TestStatDescribesTheProcess(t *testing.T) {
+	t.Parallel()
+	type process struct{ Hostname, Wd, User string }
+	var got, want process
+	want.Hostname, _ = os.Hostname()
+	want.Wd, _ = os.Getwd()
+	if u, err := user.Current(); err == nil {
+		want.User = u.Uid
+	}
+	n := newFakeNode()
+	n.Stats = fakeStats{}
+
+	w := doRequest(loopback.ops(n.Config), "GET", "/stat?type=server", "")
+
+	if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil || got != want {
+		t.Errorf("GET /stat?type=server = %+v, %v; want %+v", got, err, want)
+	}
 }
 
 func TestLogLevel(t *testing.T) {

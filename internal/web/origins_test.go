@@ -29,6 +29,8 @@ func TestDNSRebinding(t *testing.T) {
 		isRefused bool
 	}{
 		{"a foreign name", tcp, history, []string{foreign}, true},
+		{"the port of a local proxy", tcp, history, []string{"Host: other.example:8080"}, false},
+		{"a client on another machine", tcp, history, []string{foreign, "From: 192.0.2.1:5"}, false},
 		{"a listener without a port", &net.UnixAddr{}, history, []string{foreign}, false},
 		{"a name of the node's certificate", tcp, history, []string{"Host: push.example:6969"}, false},
 		{"the name of an allowed site", tcp, history, []string{"Host: shop.example:6969"}, false},

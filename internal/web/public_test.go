@@ -298,6 +298,19 @@ func TestHistoryOfSharedStoreIncludesLegacyMessages(t *testing.T) {
 	wantResponse(t, w, "GET messages", 200, `{"data":{"msgs":[{"msg":1,"mid":4,"gid":0}]},"ret":0}`)
 }
 
+// renumberingProcess has stored each message under a lower ID than clients have received.
+type renumberingProcess struct{ messageProcess }
+
+func (renumberingProcess) StoredID(id int64) int64 { return id - 1 }
+
+func TestHistoryBeginsAfterTheStoredID(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode()
+	n.LegacyMessages = renumberingProcess{}
+	w := doRequest(web.Public(n.Config), "GET", "/1/msg/get?k=k1&m=4", "")
+	wantResponse(t, w, "GET messages", 200, `{"data":{"msgs":[{"msg":1,"mid":4,"gid":0}]},"ret":0}`)
+}
+
 func TestCallerThatLeavesWhileHistoryWaitsIsNotLoggedAsError(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode()

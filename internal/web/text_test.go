@@ -88,7 +88,8 @@ func contentTypeHeader(contentType string) []string {
 func TestSizeLimitAppliesToDecodedText(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode()
-	maxBytes := n.Settings().MaxMessageBytes
+	const maxBytes = 100
+	n.settings.MaxMessageBytes = maxBytes
 	w := doRequest(loopback.admin(n.Config), "POST", "/v1/push/k", strings.Repeat("\x80", maxBytes), "Content-Type: text/plain; charset=windows-1252")
 	if w.Code != 413 || len(n.keys.pushed) > 0 {
 		t.Errorf("%d bytes that are three times as many in UTF-8: %d %s, want 413", maxBytes, w.Code, w.Body)
