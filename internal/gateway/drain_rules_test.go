@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ func TestDrainWaitsBrieflyForAFirstPage(t *testing.T) {
 	}{
 		{"a read", catchUp{waitsFor: forRead}, time.Hour, true},
 		{"an empty page", catchUp{waitsFor: forEmptyPage}, time.Hour, true},
+		{"a wait for memory", catchUp{waitsFor: forMemory}, time.Hour, false},
 		{"a later page", catchUp{waitsFor: forRead, started: true}, time.Hour, false},
 		{"a read that takes too long", catchUp{waitsFor: forRead}, -time.Hour, false},
 	} {
@@ -62,4 +64,64 @@ func TestDrainSearchesManyConnectionsOverSeveralTurns(t *testing.T) {
 	if l.runTasks(turnBudget); len(done) == 0 {
 		t.Error("the search has not ended in its second turn")
 	}
+}
+
+// newLoopToDrain returns a loop with the given number of subscribers.
+func newLoopToDrain(t *testing.T, subscribers int) *redisLoop {
+	f := newRedisLoop(t)
+	f.g.loops = loopSet{f.loop}
+	for range subscribers {
+		f.subscribeWith(Join{Encoding: plain{}})
+	}
+	return f
+}
+
+func TestDrainKeepsItsRateUntilItIsCanceled(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newLoopToDrain(t, 5)
+		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+		defer cancel()
+		f.g.Drain(ctx, DrainPlan{Rate: 1})
+		if n := f.g.Stats.Drained.Load(); n != 2 {
+			t.Errorf("%d subscribers were disconnected in 1.5 seconds, want 2", n)
+		}
+	})
+}
+
+func TestCanceledDrainReportsNoIncompleteCount(t *testing.T) {
+	t.Parallel()
+	f := newLoopToDrain(t, 1)
+	f.mu.Lock() // The loop is too busy to count its subscribers.
+	defer f.mu.Unlock()
+	f.g.Drain(canceledContext(), DrainPlan{Progress: func(left, _ int) {
+		t.Errorf("the drain reports that %d subscribers are left, want no report", left)
+	}})
+}
+
+func TestDrainSpreadsALargeRoundOverSeveralTurns(t *testing.T) {
+	t.Parallel()
+	const subscribers = publisherWrites + 1
+	f := newLoopToDrain(t, subscribers)
+	f.drain.disconnectSome(f.loop, subscribers, new(pacer), make(chan struct{}, 1))
+	first := f.g.Stats.Drained.Load()
+	f.turn()
+	if all := f.g.Stats.Drained.Load(); first != publisherWrites || all != subscribers {
+		t.Errorf("%d subscribers were disconnected at first and %d in all, want %d and %d", first, all, publisherWrites, subscribers)
+	}
+}
+
+func TestDrainCountsAClientOnceWhileItAwaitsTheLastPong(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := newPositionsLoop(t)
+		defer f.g.askers.Stop()
+		c := f.joinTemporary()
+		f.pushForID()
+		f.drain.disconnect(f.loop, c, 0)
+		f.drain.disconnect(f.loop, c, 0)
+		if n := f.g.Stats.Drained.Load(); n != 1 || c.isClosing() {
+			t.Errorf("the client is counted %d times and isClosing() = %t, want 1 and false", n, c.isClosing())
+		}
+	})
 }

@@ -46,3 +46,14 @@ func TestEncodingWithoutNoticesGetsNone(t *testing.T) {
 		t.Errorf("AppendNotices() = %q, want the buffer unchanged", got)
 	}
 }
+
+func TestEncoderKeepsNoLargeScratchBuffer(t *testing.T) {
+	t.Parallel()
+	l := newFakeLoop(t.Fatalf).loop
+	v := variant(l.g.encodings.number(Encoding(patching{count: new(int)}))) | variant(isWebSocket)
+	m := &message.Message{Payload: make([]byte, maxSpareScratch)}
+	l.encoder.AppendPatch(l, nil, v, new(channel.Channel), m, m)
+	if n := cap(l.encoder.payload); n > maxSpareScratch {
+		t.Errorf("the encoder keeps %d bytes, want at most %d", n, maxSpareScratch)
+	}
+}

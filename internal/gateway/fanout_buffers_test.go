@@ -54,6 +54,9 @@ func TestSpareBuffersAreBounded(t *testing.T) {
 		if total > maxSpareBuffers || total != s.bytes {
 			t.Fatalf("after a buffer of %d bytes, the list has %d bytes and counts %d", size, total, s.bytes)
 		}
+		if total == 0 {
+			t.Fatalf("a buffer of %d bytes has displaced all others", size)
+		}
 	}
 	if b := s.Take(16_000); len(b) != 0 || cap(b) < 16_000 || cap(b) > 32_000 {
 		t.Errorf("Take(16000) has the length %d and the capacity %d", len(b), cap(b))

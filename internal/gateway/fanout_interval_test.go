@@ -257,3 +257,13 @@ func TestWaitingMessagePrecedesANoticeOnlyIfItIsDue(t *testing.T) {
 		}
 	}
 }
+
+func TestNoIntervalBeginsWhileInputQueueIsFilling(t *testing.T) {
+	withInterval(t, []string{"a"}, func(f *intervalLoop) {
+		f.keys.post("a", false)
+		f.loop.queue.bytes.Add(maxQueuedBytes / 2)
+		f.loop.drainQueue()
+		f.loop.queue.release(maxQueuedBytes / 2)
+		f.expectWritesAfter(0, 2)
+	})
+}

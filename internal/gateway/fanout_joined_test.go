@@ -223,3 +223,11 @@ func TestLongMessageThatDoesNotShrinkKeepsItsFrame(t *testing.T) {
 		t.Errorf("a viewer got %d frames, want 3", got)
 	}
 }
+
+func TestFramesAreNotCopiedIfNoneAreJoined(t *testing.T) {
+	t.Parallel()
+	short := &frames{bytes: ws.AppendFrame(nil, ws.Text, false, []byte("hi")), starts: []int{0}}
+	if got := new(encoder).AppendJoined(nil, joinable{}, short); len(got) > 0 {
+		t.Errorf("AppendJoined() = %q, want nothing", got)
+	}
+}

@@ -403,3 +403,200 @@ func TestSlowClientThatCannotCatchUpIsClosed(t *testing.T) {
 		}
 	}
 }
+
+// newBlockedSubscriber returns a subscriber of the key "k" whose socket is full. The message
+// "first" is in its output queue, which takes two messages. The given unstored messages are
+// deferred. Use it within synctest.Test.
+func newBlockedSubscriber(t *testing.T, policy namespace.SlowPolicy, e Encoding, deferred ...string) (*redisLoop, *conn) {
+	f := newRedisLoop(t)
+	f.setPolicy(policy, 2, false)
+	c := f.subscribeWith(Join{Encoding: e})
+	f.engine.full[c.fd] = true
+	f.pushColored("first", "red", 0)
+	f.turn()
+
+	for _, payload := range deferred {
+		f.pushColored(payload, "red", 0)
+	}
+	f.turn()
+	return f, c
+}
+
+// unblock makes the socket of c writable, and returns the payloads that c has then got, separated
+// by spaces. A patch is followed by the payload of its base.
+func (f *redisLoop) unblock(c *conn) string {
+	f.engine.makeWritable(f.loop, c)
+	f.runJobs()
+	var payloads []string
+	for line := range strings.Lines(f.got[c.fd].String()) {
+		payloads = append(payloads, strings.Join(strings.Fields(line)[3:], "/"))
+	}
+	return strings.Join(payloads, " ")
+}
+
+func TestDeferredMessageWaitsLongerOnAFastLink(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		slowUntil, wait time.Duration
+		want            string
+	}{
+		{0, maxDeferral, "first a"},
+		{0, maxDeferral + 1, "first"},
+		{time.Hour, shortDeferral, "first a"},
+		{time.Hour, shortDeferral + 1, "first"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, c := newBlockedSubscriber(t, namespace.SlowDrop, plain{}, "a")
+			f.slow.linkOf(c).slowUntil = tt.slowUntil
+			time.Sleep(tt.wait)
+			if got := f.unblock(c); got != tt.want {
+				t.Errorf("slow link = %t: after %v, the client got %q, want %q", tt.slowUntil > 0, tt.wait, got, tt.want)
+			}
+		})
+	}
+}
+
+func TestFlushSendsABlockedClientAtMostTheNewestUnstoredMessage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		for policy, want := range map[namespace.SlowPolicy]string{namespace.SlowDrop: "first", namespace.SlowLatest: "first c"} {
+			f, c := newBlockedSubscriber(t, policy, plain{}, "a", "b", "c")
+			f.slow.Flush(f.loop, c)
+			if got := f.unblock(c); got != want {
+				t.Errorf("policy %d: the client got %q, want %q", policy, got, want)
+			}
+		}
+	})
+}
+
+func TestDeferredMessagesStayAheadAfterThePolicyChanges(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, c := newBlockedSubscriber(t, namespace.SlowDrop, plain{}, "a")
+		f.setPolicy(namespace.SlowClose, 2, false)
+		f.pushColored("b", "red", 0)
+		f.turn()
+		if got, want := f.unblock(c), "first a b"; got != want {
+			t.Errorf("the client got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestDeferredMessagesAreSentAsPatches(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, c := newBlockedSubscriber(t, namespace.SlowDrop, patching{count: new(int)}, "a", "b")
+		if got, want := f.unblock(c), "first a/first b/a"; got != want {
+			t.Errorf("the client got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestDeferredStoredMessagesThatDoNotFitAreReadFromTheStore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, c := newBlockedSubscriber(t, namespace.SlowDrop, plain{}, "unstored")
+		for _, payload := range []string{"a", "b", "c"} {
+			f.push("k", payload)
+		}
+		f.slow.Flush(f.loop, c)
+		if got, want := f.unblock(c), "first a b c"; got != want {
+			t.Errorf("the client got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestPollsEndWithTheLastDeferredMessage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, c := newBlockedSubscriber(t, namespace.SlowDrop, plain{}, "a")
+		f.unblock(c)
+		time.Sleep(maxDeferredPause)
+		f.turn()
+		if f.slow.isPolling {
+			t.Error("the loop still polls, although no message is deferred")
+		}
+	})
+}
+
+func TestFailedWriteEndsTheDeliveryOfDeferredMessages(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		large := strings.Repeat("x", maxMerged)
+		f, c := newBlockedSubscriber(t, namespace.SlowDrop, plain{}, large, "fails", "a", "b")
+		f.engine.fails[c.fd] = true
+		f.unblock(c)
+		if n := f.g.Stats.Delivered.Load(); c.why != Failed || n > 3 {
+			t.Errorf("the reason is %q after %d deliveries, want %q after at most 3", c.why, n, Failed)
+		}
+	})
+}
+
+func TestMessageIsNotDeliveredIfTheWriteBeforeItFails(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	f.setPolicy(namespace.SlowDrop, 2, false)
+	c := f.subscribeWith(Join{Encoding: plain{}})
+	f.engine.fails[c.fd] = true
+	f.sender.Send(f.loop, c, []byte("answer"), 0)
+	f.pushColored("a", "red", 0)
+	f.turn()
+	if n := f.g.Stats.Delivered.Load(); n != 0 {
+		t.Errorf("%d deliveries are counted, want 0", n)
+	}
+}
+
+func TestBurstThatFitsIntoTheWindowNeedsOneWrite(t *testing.T) {
+	t.Parallel()
+	f, writes := newRedisLoop(t), 0
+	f.setPolicy(namespace.SlowDrop, 1024, false)
+	f.subscribeWith(Join{Encoding: plain{}})
+	f.engine.onWrite = func(int32, []byte) { writes++ }
+	for range 3 {
+		f.pushColored(strings.Repeat("x", baseWindow), "red", 0)
+	}
+	f.turn()
+	if writes != 1 {
+		t.Errorf("the burst needed %d writes, want 1", writes)
+	}
+}
+
+// Without their prefixes, all messages would fit into the window.
+func TestPrefixesCountTowardsTheWindow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newPhone(t, 0, namespace.SlowDrop, false).f
+		c := f.subscribeWith(Join{Encoding: positioned{}})
+		for range 200 {
+			f.pushColored(strings.Repeat("x", 50), "red", 0)
+		}
+		f.turn()
+		const oneMessage = 100
+		if n := f.got[c.fd].Len(); n < baseWindow || n > baseWindow+oneMessage {
+			t.Errorf("%d bytes were written, want about %d", n, baseWindow)
+		}
+	})
+}
+
+func TestNewestStoredMessageOutsideACacheDoesNotWait(t *testing.T) {
+	t.Parallel()
+	pass := &deferredPass{fanoutPass: &fanoutPass{current: []*message.Message{{Expires: message.Never}}}}
+	q := &deferredQueue{slowRules: slowRules{keepsNewest: true}, parts: []deferredPart{{pass, 0}}, stored: 1}
+	if got := q.fateOfOldest(0, false, 1, 1000); got != isSent {
+		t.Errorf("fateOfOldest() = %d, want %d", got, isSent)
+	}
+}
+
+func TestPositionStaysBelowASkippedStoredMessage(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.subscribeWith(Join{Encoding: plain{}})
+	before := c.first.seen
+	messages := []*message.Message{{ID: before + 4, Expires: message.Never}, {ID: before + 8}, {ID: before + 12, Expires: message.Never}}
+	q := f.deferPass(c, &fanoutPass{current: messages}, 0)
+	skipOldest(f.loop, c, q)
+	skipOldest(f.loop, c, q)
+	if c.first.seen != before {
+		t.Errorf("the position is %d, want %d", c.first.seen, before)
+	}
+}

@@ -12,15 +12,18 @@ func TestRoomOnALink(t *testing.T) {
 	slow := link{arrived: 100_000, slowUntil: time.Hour}
 	answered := link{arrived: 99_000, pinged: 99_000, ponged: 99_000, usesPongsUntil: time.Hour}
 	for _, tt := range []struct {
-		name    string
-		link    link
-		isShort bool
-		change  func(*conn)
-		want    int
+		name      string
+		link      link
+		isShort   bool
+		isUnknown bool
+		change    func(*conn)
+		want      int
 	}{
 		{name: "idle", link: link{arrived: 100_000}, want: baseWindow},
 		{name: "closed", change: func(c *conn) { c.flags |= ended }},
 		{name: "shortage", isShort: true, want: maxWrite},
+		{name: "shortage and a client that lags", isShort: true, change: func(c *conn) { c.out = &outputQueue{lag: maxLag} }},
+		{name: "a system that reports nothing", isUnknown: true, want: maxWrite},
 		{name: "shortage on a slow link", link: slow, isShort: true, want: slowBaseWindow},
 		{name: "held-back output on a slow link", link: slow, isShort: true, change: func(c *conn) { c.out = new(outputQueue) }},
 		{name: "an unanswered ping", link: link{arrived: 90_000, pinged: 99_000, ponged: 90_000, usesPongsUntil: time.Hour}, want: baseWindow - 10_000},
@@ -30,6 +33,7 @@ func TestRoomOnALink(t *testing.T) {
 		f, _, e := newReceivingConn(t)
 		c := f.add(&Listener{kind: Public}, 2)
 		e.Acknowledged, e.Unacknowledged = 100_000, 0
+		e.IsKnown = !tt.isUnknown
 		*f.slow.linkOf(c) = tt.link
 		if tt.isShort {
 			f.g.sockets.shortAt.Store(1)
@@ -70,11 +74,30 @@ func TestOnlyAPongThatAnswersAPingAcknowledgesOutput(t *testing.T) {
 	for payload, want := range map[string]uint64{number(5000): 5000, number(5001): 0, number(5000) + "x": 0, "": 0} {
 		var policies slowPolicies
 		c := new(conn)
+		policies.HandlePong(c, []byte(payload)) // The link has not been measured yet.
 		k := policies.linkOf(c)
 		k.pinged = 5000
 		policies.HandlePong(c, []byte(payload))
 		if k.ponged != want {
 			t.Errorf("the pong %q has acknowledged %d bytes, want %d", payload, k.ponged, want)
 		}
+	}
+}
+
+// The proxy has acknowledged all of the 100 kB that were written.
+func TestLinkBehindAProxyWaitsAWhileForItsFirstPong(t *testing.T) {
+	t.Parallel()
+	f, c, e := newReceivingConn(t)
+	e.Acknowledged, e.Unacknowledged = 100_000, 0
+	c.flags |= isWebSocket
+	f.peers.SetOrigin(c, origin{hasProxyHeader: true})
+	*f.slow.linkOf(c) = link{arrived: 100_000}
+	f.slow.measureRoom(f.loop, c, 0) // This sends the ping.
+
+	if room := f.slow.measureRoom(f.loop, c, 0); room > 0 {
+		t.Errorf("before the pong, there is room for %d bytes, want none", room)
+	}
+	if room := f.slow.measureRoom(f.loop, c, firstPongTimeout); room < baseWindow {
+		t.Errorf("after the timeout, there is room for %d bytes, want at least %d", room, baseWindow)
 	}
 }

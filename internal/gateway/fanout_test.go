@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -195,5 +196,27 @@ func TestLargeMessageSharesTheWriteOfItsPrefix(t *testing.T) {
 	f.turn()
 	if writes != 1 {
 		t.Errorf("the message needed %d writes, want 1", writes)
+	}
+}
+
+func TestClientsShareALargeMessageBehindItsPrefixDuringAShortage(t *testing.T) {
+	t.Parallel()
+	f, payload := newRedisLoop(t), strings.Repeat("x", 50_000)
+	var all []*conn
+	for range 4 {
+		c := f.subscribeWith(Join{Encoding: positioned{}})
+		f.engine.full[c.fd] = true
+		all = append(all, c)
+	}
+	f.g.sockets.shortAt.Store(1)
+	f.push("k", payload)
+	f.turn()
+
+	if used := f.memory.Ledger.Total(); used >= 2*int64(len(payload)) {
+		t.Errorf("four queues use %d bytes for a message of %d bytes, want one copy", used, len(payload))
+	}
+	for _, c := range all {
+		f.engine.makeWritable(f.loop, c)
+		f.want(c, fmt.Sprintf("P [%d]\nM k %[1]d %s\n", c.first.seen, payload))
 	}
 }

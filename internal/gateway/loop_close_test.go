@@ -1,7 +1,10 @@
 package gateway
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -70,4 +73,93 @@ func TestSocketIsShutDownOnlyAfterItsQueuedOutput(t *testing.T) {
 	if f.engine.makeWritable(f.loop, c); c.state != lingering {
 		t.Errorf("after the output, the state is %d, want %d", c.state, lingering)
 	}
+}
+
+func TestDisconnectedClientIsReadOnlyToSeeItsEnd(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ hasInputEnded, awaitsAnswer, isRead bool }{{isRead: true}, {hasInputEnded: true}, {awaitsAnswer: true}} {
+		f := newRedisLoop(t)
+		c := f.dialWith(plainProtocol{})
+		p := c.ensureRequestState()
+		p.inputEnded = tt.hasInputEnded
+		if tt.awaitsAnswer {
+			p.calls = append(p.calls, new(call))
+		}
+		f.disconnect(c, Shutdown, 0)
+		if got := c.flags&paused == 0; got != tt.isRead {
+			t.Errorf("%+v: the connection is read: %t", tt, got)
+		}
+	}
+}
+
+func TestFailedLastWriteIsTheReasonForTheClose(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.dialWith(namingReason{})
+	f.engine.fails[c.fd] = true
+	f.disconnect(c, Kicked, 0)
+	if c.why != Failed {
+		t.Errorf("the reason is %q, want %q", c.why, Failed)
+	}
+}
+
+func TestKickCountsNeitherEndedNorLaterSubscribers(t *testing.T) {
+	t.Parallel()
+	const subscribers = publisherWrites + 1 // The kick needs two steps.
+	f, closed := newFakeLoop(t.Fatalf, "a"), make(chan int, 1)
+	for range subscribers {
+		f.join("a", -1)
+	}
+	f.loop.close(f.openConns()[0], PeerClosed)
+
+	k := f.keys.keys["a"]
+	f.loop.kick(k.channel, k.ref, nil, closed)
+	f.join("a", -1)
+	f.loop.runTasks(turnBudget)
+	if n := <-closed; n != subscribers-1 {
+		t.Errorf("the kick has closed %d connections, want %d", n, subscribers-1)
+	}
+}
+
+func TestConnectionThatEndsTwiceIsRemovedOnce(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.dial()
+	f.close(c, PeerClosed)
+	f.markEnded(c)
+	f.removeEnded()
+	if n := f.load.Load(); n != 0 {
+		t.Errorf("the loop counts %d connections, want 0", n)
+	}
+}
+
+func TestCloseWithQueuedOutputIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	f, log := newRedisLoop(t), new(strings.Builder)
+	f.g.cfg.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	c := f.dialWith(namingReason{})
+	f.engine.full[c.fd] = true
+	f.disconnect(c, Kicked, 0)
+	f.closeNow(c, Lingered)
+	if strings.Count(log.String(), "connection closed") != 1 {
+		t.Errorf("the log is %q, want one line about the close", log)
+	}
+}
+
+func TestClosingClientGetsMoreTimeWheneverItReads(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newRedisLoop(t)
+		c := f.dialWith(namingReason{})
+		f.engine.full[c.fd] = true
+		f.disconnect(c, Kicked, 0)
+		for range 3 {
+			time.Sleep(flushTimeout - tick)
+			f.wheel.advance(&f.conns, f.seconds(), turnBudget, f.handleDue)
+			f.sender.HandleWritten(f.loop, c, 1, nil)
+		}
+		if c.hasEnded() {
+			t.Error("the connection has ended while its client was reading the notice")
+		}
+	})
 }

@@ -25,3 +25,11 @@ func TestNodeThatMayNotServeReadsNoRequestOfANewClient(t *testing.T) {
 		t.Errorf("the client has %d subscriptions and the reason %q, want none and %q", c.numSubscriptions(), c.why, Draining)
 	}
 }
+
+func TestLongFirstLineIsNotExaminedBeforeItEnds(t *testing.T) {
+	t.Parallel()
+	l, line := newFakeLoop(t.Fatalf).loop, "GET /"+strings.Repeat("x", shortHeaders)
+	if !l.awaitsEndOfHeaders(&conn{state: inHeaders}, []byte(line), len(line)-1) {
+		t.Error("the input is examined again after a further byte of its first line")
+	}
+}

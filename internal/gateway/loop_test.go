@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"gopush/internal/channel"
@@ -129,7 +130,71 @@ func TestLoopStaysBusyUntilItIsWithinTheMemoryLimit(t *testing.T) {
 
 func TestLoopWithoutConnectionsFindsNone(t *testing.T) {
 	t.Parallel()
-	if c := newFakeLoop(t.Fatalf).loop.findOrEnded(id{index: 1 << 20, gen: 1}); c != nil {
+	l, unknown := newFakeLoop(t.Fatalf).loop, id{index: 1 << 20, gen: 1}
+	if c := l.find(unknown); c != nil {
+		t.Errorf("find() = %+v, want nil", c)
+	}
+	if c := l.findOrEnded(unknown); c != nil {
 		t.Errorf("findOrEnded() = %+v, want nil", c)
 	}
+}
+
+func TestLoopStaysBusyUntilAllSilentConnectionsAreClosed(t *testing.T) {
+	t.Parallel()
+	l, ln := newFakeLoop(t.Fatalf).loop, new(Listener)
+	l.poll = eventlessPoller{l.poll}
+	for fd := range int32(turnBudget + 1) {
+		l.add(ln, fd)
+	}
+	l.start = l.start.Add(-2 * testLimits().FirstPacketTimeout)
+
+	for l.turn() {
+		continue
+	}
+	if n := l.load.Load(); n > 0 {
+		t.Errorf("the loop is idle, although %d connections are overdue", n)
+	}
+}
+
+func TestLoopStaysBusyUntilAllSubscribersHaveAMessage(t *testing.T) {
+	t.Parallel()
+	const subscribers = turnBudget + 1
+	f := newFakeLoop(t.Fatalf, "a")
+	f.loop.poll = eventlessPoller{f.engine}
+	for range subscribers {
+		f.join("a", -1)
+	}
+	f.keys.post("a", false)
+
+	for f.loop.turn() {
+		continue
+	}
+	if n := f.loop.g.Stats.Delivered.Load(); n != subscribers {
+		t.Errorf("the loop is idle after %d deliveries, want %d", n, subscribers)
+	}
+}
+
+// The socket has no event for input that TLS has already buffered.
+func TestLoopStaysBusyWhileInputAwaitsDecryption(t *testing.T) {
+	t.Parallel()
+	l := newFakeLoop(t.Fatalf).loop
+	l.poll = eventlessPoller{l.poll}
+	l.post(func(l *loop) { l.tls.pending = append(l.tls.pending, id{index: 1, gen: 1}) })
+	if !l.turn() {
+		t.Error("the loop is idle, although a connection has input to decrypt")
+	}
+}
+
+func TestLoopWakesAtTheEarliestRequestedTime(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, start := &loop{alarm: time.NewTimer(time.Hour)}, time.Now()
+		for _, d := range []time.Duration{time.Minute, time.Second, time.Hour} {
+			l.wakeAt(start.Add(d))
+		}
+		<-l.alarm.C
+		if got := time.Since(start); got != time.Second {
+			t.Errorf("the loop wakes after %v, want 1s", got)
+		}
+	})
 }

@@ -44,6 +44,10 @@ func TestLateClientIsExcusedOnlyWhileItAcknowledges(t *testing.T) {
 	e.Unacknowledged = 0
 	c.lastRequest++
 	expect("all output has arrived", false)
+	f.sender.Send(f.loop, c, []byte("message"), 1)
+	c.lastRequest++
+	expect("new output has not reached the socket yet", false)
+	f.sender.Flush(f.loop)
 
 	e.full[c.fd], e.Unacknowledged, e.Acknowledged = true, 100_000, 300_000
 	f.sender.Send(f.loop, c, []byte("message"), 1)

@@ -97,3 +97,13 @@ func TestIterationOverAQueueCanStopEarly(t *testing.T) {
 		t.Errorf("the iteration has yielded %d chunks, want 1", calls)
 	}
 }
+
+func TestHeldBackAnswerHidesNoUnreadMessage(t *testing.T) {
+	t.Parallel()
+	var q outputQueue
+	q.push(new(budget.Ledger), chunk{bytes: []byte("message"), messages: 1}, false)
+	q.countHeld(chunk{bytes: []byte("answer")}, true)
+	if size, messages := q.unread(); size != len("message") || messages != 1 {
+		t.Errorf("unread() = %d, %d; want %d, 1", size, messages, len("message"))
+	}
+}

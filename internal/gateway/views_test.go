@@ -336,3 +336,33 @@ func TestPatchFollowsACatchUpOnlyIfTheViewHasItsLastMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestCatchUpDoesNotInterruptThePatchesOfLiveSubscribers(t *testing.T) {
+	t.Parallel()
+	f, deltas := newRedisLoop(t), patching{count: new(int)}
+	live, late := f.subscribeWith(Join{Encoding: deltas}), f.subscribeWith(Join{Encoding: deltas})
+	f.pushColored("a", "red", 0)
+	f.turn()
+
+	// A catch-up has read a message from the store that no fan-out pass has delivered yet.
+	f.views.SetBase(late, late.first.ref, &message.Message{ID: math.MaxInt64, Payload: []byte("b")})
+	f.views.ShareBase(f.loop, late, &late.first)
+	f.pushColored("b", "red", 0)
+	f.turn()
+	if got := f.got[live.fd].String(); !strings.HasSuffix(got, " b a\n") {
+		t.Errorf("the live subscriber got %q, want a patch against its last message", got)
+	}
+}
+
+func TestViewWithoutDeltasKeepsNoMissedMessage(t *testing.T) {
+	t.Parallel()
+	const size = 5000
+	f := newRedisLoop(t)
+	f.pushColored(strings.Repeat("x", size), "red", time.Hour)
+	c := f.subscribeWith(Join{Encoding: plain{}, Filter: colorFilter("red"), Resume: true, Check: true})
+	f.runJobs()
+	f.turn()
+	if got, used := f.got[c.fd].Len(), f.memory.Ledger.Total(); got < size || used >= size {
+		t.Errorf("the client got %d bytes and uses %d, want a message of %d bytes that is not kept", got, used, size)
+	}
+}
