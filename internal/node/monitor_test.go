@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/admin/health"
+	"gopush/internal/store"
 )
 
 // The node's own health checks use the same metric names and values as Prometheus. They read every
@@ -59,6 +61,23 @@ func TestConflictingProxyHeadersAreReported(t *testing.T) {
 		since, _ := n.gateway.HeaderConflict()
 		if got, want := n.monitor.Risks(), health.ProxyHeadersDiffer(since, tt.isWarning); !slices.Contains(got, want) {
 			t.Errorf("with the limits %s and %s, the risks are %v, want %v", tt.connections, tt.handshakes, got, want)
+		}
+	}
+}
+
+// fullStore is a store that refuses pushes.
+type fullStore struct{ store.Backend }
+
+func (fullStore) Healthy() error { return errors.New("the disk is full") }
+
+func TestStatusReportsADrainBeforeAFailedCheck(t *testing.T) {
+	t.Parallel()
+	n := openNode(t, "--store=memory")
+	m := &monitor{settings: n.monitor.settings, sockets: n.monitor.sockets, drain: n.monitor.drain, storage: &storage{store: fullStore{}}}
+	for phase, want := range map[drainPhase]string{phaseServing: "not_ready", phaseLeaving: "draining", phaseDrained: "drained"} {
+		m.drain.setPhase(phase)
+		if got := m.Status().State; got != want {
+			t.Errorf("in the phase %v, the state is %q, want %q", phase, got, want)
 		}
 	}
 }

@@ -117,3 +117,13 @@ func TestPublicConsoleSaysWhereToEraseAUser(t *testing.T) {
 		t.Errorf("the erasure gets %s, %v; want a hint at /backend", body, err)
 	}
 }
+
+func TestPublicConsoleShowsThePublicAPIToBackends(t *testing.T) {
+	t.Parallel()
+	for flag, want := range map[string]string{"--public-api=true": "../backend", "--public-api=false": "http://admin-listener:6970"} {
+		n := openNode(t, "--store=memory", "--api-keys=admin:"+secretFor("admin"), "--public-console", flag)
+		if got := n.publicConsolePage().BackendURL; got != want {
+			t.Errorf("with %s, the URL for backends is %q, want %q", flag, got, want)
+		}
+	}
+}

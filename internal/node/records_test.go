@@ -242,7 +242,7 @@ func TestRepeatedRefusalsShareOneRecord(t *testing.T) {
 func TestRefusalNamesTheRuleOrTheNamespace(t *testing.T) {
 	t.Parallel()
 	n := openNode(t, "--store=memory", "--rules=chat:ruled=subscribe:nobody", `--namespace=[{"prefix":"chat:","subscribe":"users"}]`)
-	for key, want := range map[string]string{"chat:ruled": records.NotAllowed, "chat:1": records.NamespaceRefused} {
+	for key, want := range map[string]string{"chat:ruled": records.NotAllowed, "chat:1": records.NamespaceRefused, "plain": records.NotAllowed} {
 		if got := n.refusalReason(records.Refusal{Key: key, Protocol: "centrifuge", Err: auth.ErrNotAllowed}); got != want {
 			t.Errorf("the reason for %s is %q, want %q", key, got, want)
 		}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -38,6 +39,30 @@ func TestAPIKeyIsValidUntilAReloadRemovesIt(t *testing.T) {
 	}
 }
 
+func TestAPIKeysOfCallersAreCheckedOnceAReloadAddsKeysOrTheirFile(t *testing.T) {
+	t.Parallel()
+	for _, change := range []func(*config.Config){
+		func(c *config.Config) { c.APIKeys = []config.APIKey{{Name: "shop", Secret: "secret"}} },
+		func(c *config.Config) { c.APIKeysFile = "empty.txt" },
+	} {
+		s := loadSettings(t)
+		cfg := *s.config()
+		change(&cfg)
+		s.use(&cfg)
+		if !s.web.Load().HadAPIKeys {
+			t.Errorf("with %d API keys and the file %q, the node ignores the API keys of callers", len(cfg.APIKeys), cfg.APIKeysFile)
+		}
+	}
+}
+
+func TestDomainsOfCertificatesAreKnownHosts(t *testing.T) {
+	t.Parallel()
+	cfg := &config.Config{Public: []config.Address{{HostPort: ":80"}, {HostPort: ":443", ACME: "push.example.com"}}}
+	if got := newWebSettings(cfg).Domains; !slices.Equal(got, []string{"push.example.com"}) {
+		t.Errorf("the domains are %q, want only push.example.com", got)
+	}
+}
+
 func TestHooksDoNotTakeAWildcardForACheckOfOrigins(t *testing.T) {
 	t.Parallel()
 	for origin, want := range map[string]bool{"https://shop.example": true, "*": false} {
@@ -53,6 +78,15 @@ func TestNamespaceWithoutSettingsAffectsReadersWithSeparator(t *testing.T) {
 	cfg := loadSettings(t, "--namespace-separator=:", `--namespace=[{"prefix":"chat:"}]`).config()
 	if got := fmt.Sprint(newReaderSettings(cfg).Prefixes); !strings.Contains(got, "chat:") {
 		t.Errorf("the readers' settings have the prefixes %s, want chat:", got)
+	}
+}
+
+// Such a prefix can make its keys personal.
+func TestNamespaceWithoutSettingsAffectsReadersIfItEndsInHash(t *testing.T) {
+	t.Parallel()
+	cfg := loadSettings(t, `--namespace=[{"prefix":"chat#"},{"prefix":"news:"}]`).config()
+	if got := fmt.Sprint(newReaderSettings(cfg).Prefixes); !strings.Contains(got, "chat#") || strings.Contains(got, "news:") {
+		t.Errorf("the readers' settings have the prefixes %s, want only chat#", got)
 	}
 }
 

@@ -37,6 +37,10 @@ func TestPanicOfAHandlerIsLoggedAsAnError(t *testing.T) {
 func TestConsoleGetsTheURLForClients(t *testing.T) {
 	t.Parallel()
 	n := openNode(t, "--store=memory")
+	if got, want := n.clientURL(), "http://"+n.Addrs().Public[0].String(); got != want {
+		t.Errorf("the URL is %q, want %q", got, want)
+	}
+
 	n.sockets.addrs.Public = nil
 	defer n.settings.cfg.Store(n.settings.config())
 
