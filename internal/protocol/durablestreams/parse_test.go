@@ -113,6 +113,7 @@ func TestInvalidHeadersOfACreationAreNamed(t *testing.T) {
 		{headerTTL, "60", "60"},
 		{headerWriterTimeout, "4000000000"},
 		{"Content-Type", "json"},
+		{"Content-Type", "text/plain; charset"},
 		{"Content-Type", "text/plain\r\n"},
 		{headerExpiresAt, "1970-01-01T00:00:00Z"},
 		{headerForkedFrom, "source"},
@@ -131,10 +132,23 @@ func TestInvalidAppendsAreRefusedWithTheirCause(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ contentType, body, want string }{
 		{"", "1", "Content-Type is missing"},
+		{"text/plain", "", "the body is empty"},
+		{"application/json", " ", "must be one JSON value"},
+		{"application/json", "\"\xff\"", "not UTF-8"},
+		{"application/json", "\uFEFF1", "byte order mark"},
 		{"application/json", strings.Repeat("[", 600) + strings.Repeat("]", 600), "levels deep"},
 	} {
 		if _, err := parseAppend(appendHeaders{contentType: tt.contentType}, []byte(tt.body)); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%.20q of the type %q gives %v, want %q", tt.body, tt.contentType, err, tt.want)
+		}
+	}
+}
+
+func TestIncompleteProducerIsToldToSendAllHeaders(t *testing.T) {
+	t.Parallel()
+	for _, h := range []appendHeaders{{producerID: "p", producerEpoch: "1"}, {producerID: "p", producerSeq: "1"}} {
+		if _, err := parseAppend(h, nil); err == nil || !strings.Contains(err.Error(), "send all of") {
+			t.Errorf("%+v gives %v, want a request for all three headers", h, err)
 		}
 	}
 }

@@ -31,3 +31,11 @@ func TestIdleReaderRenewsTheTTLInTime(t *testing.T) {
 		t.Errorf("RecheckInterval() = %v, want half of the TTL of 10s", got)
 	}
 }
+
+func TestIdleReaderChecksWhenTheStreamExpires(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	if got := RecheckInterval(&streams.State{ExpiresAt: now.Add(3 * time.Second)}, now); got != 3*time.Second {
+		t.Errorf("RecheckInterval() = %v, want the 3s until the expiry", got)
+	}
+}
