@@ -2,7 +2,9 @@ package centrifuge
 
 import (
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 	"unsafe"
 )
 
@@ -34,5 +36,22 @@ func TestLoadedKeysAreBoundedAndLoseNoKey(t *testing.T) {
 	}
 	if n := len(c.extras.loaded); n > maxLoadedKeys {
 		t.Errorf("the client keeps %d keys, want at most %d", n, maxLoadedKeys)
+	}
+}
+
+func TestClientGetsPartsAndExpiriesOnlyIfItAsks(t *testing.T) {
+	t.Parallel()
+	appended := controlMessage()
+	appended.Payload, appended.Expires = []byte("1"), time.UnixMilli(5000)
+	for asked, want := range map[traits]struct{ part, expiry bool }{
+		0:                          {},
+		readsStreams:               {part: true},
+		countsInbox:                {expiry: true},
+		readsStreams | countsInbox: {part: true},
+	} {
+		got := string((&client{format: frameJSON, traits: asked}).Encoding().Append(nil, "k", appended))
+		if strings.Contains(got, `"stream":`) != want.part || strings.Contains(got, `"expires":5000`) != want.expiry {
+			t.Errorf("a client with the traits %b gets %s, want %+v", asked, got, want)
+		}
 	}
 }

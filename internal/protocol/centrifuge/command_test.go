@@ -144,3 +144,11 @@ func TestMalformedCallOfAStreamIsRefused(t *testing.T) {
 		t.Errorf("a number as the offset gives %d, %v, want a refusal", offset, err)
 	}
 }
+
+func TestOffsetThatIsNoNumberIsRefused(t *testing.T) {
+	t.Parallel()
+	var o Offset
+	if err := o.UnmarshalJSON([]byte(`"latest"`)); err == nil {
+		t.Errorf("the offset is parsed as %d, want an error", o)
+	}
+}

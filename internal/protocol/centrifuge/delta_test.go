@@ -49,6 +49,16 @@ func FuzzJSONDeltas(f *testing.F) {
 	})
 }
 
+func TestOnlyTheFirstMissedMessageIsWhole(t *testing.T) {
+	t.Parallel()
+	same := strings.Repeat("same ", 20)
+	d := deltaFormat{format: frameProtobuf, patches: newPatchCache()}
+	got := d.publications([]message.Message{{Payload: []byte(same + "1")}, {Payload: []byte(same + "2")}})
+	if got[0].Delta || !got[1].Delta {
+		t.Errorf("got %+v, want a whole message and a patch", got)
+	}
+}
+
 func TestPatchesAreSharedAndBounded(t *testing.T) {
 	t.Parallel()
 	version := func(n int) *message.Message {

@@ -60,6 +60,15 @@ func TestAckIsAutomaticOnlyWithAutoTrue(t *testing.T) {
 	}
 }
 
+func TestAckWithoutAKeyAsStringIsToldItsForm(t *testing.T) {
+	t.Parallel()
+	for _, data := range []string{`["k"]`, `{"key":7}`} {
+		if r, err := parseAck([]byte(data), 50); !errors.Is(err, errAckData) {
+			t.Errorf("%s is parsed as %+v, %v, want %v", data, r, err, errAckData)
+		}
+	}
+}
+
 func TestErrorsOfReceiptsTellWhetherToRetry(t *testing.T) {
 	t.Parallel()
 	for cause, want := range map[error]Error{

@@ -23,10 +23,29 @@ func TestCommandsAreForwardedOnlyToAnotherNode(t *testing.T) {
 	}
 }
 
-func TestEmulationWithoutSessionIsMalformed(t *testing.T) {
+func TestSingleNodeHasNoSessionOfAnotherNode(t *testing.T) {
 	t.Parallel()
-	r := httptest.NewRequest("POST", "/emulation", strings.NewReader(`{"node":"n","data":"{}"}`))
-	if _, err := readEmulation(r, 100); !errors.Is(err, errEmulation) {
-		t.Errorf("got %v, want %v", err, errEmulation)
+	e := &emulation{Node: "other", Data: "{}", format: lineJSON}
+	if err := New(Config{Node: "own"}).deliverCommands(t.Context(), nil, e, []byte("not local")); !errors.Is(err, errSession) {
+		t.Errorf("got %v, want %v", err, errSession)
+	}
+}
+
+func TestCommandsOverHTTPEndWithOneNewline(t *testing.T) {
+	t.Parallel()
+	for _, commands := range []string{"{}", "{}\n"} {
+		if got := lineJSON.terminate([]byte(commands)); string(got) != "{}\n" {
+			t.Errorf("terminate(%q) = %q, want one newline", commands, got)
+		}
+	}
+}
+
+func TestMalformedEmulationIsRefused(t *testing.T) {
+	t.Parallel()
+	for _, body := range []string{`{"node":"n","data":"{}"}`, `{"session":"s","node":7,"data":"{}"}`} {
+		r := httptest.NewRequest("POST", "/emulation", strings.NewReader(body))
+		if _, err := readEmulation(r, 100); !errors.Is(err, errEmulation) {
+			t.Errorf("%s gives %v, want %v", body, err, errEmulation)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"gopush/internal/actions"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
 )
@@ -56,6 +57,31 @@ func TestJoinsAndLeavesInEachFormat(t *testing.T) {
 		if got := f.AppendNotices(nil, "k", []gateway.Notice{{Member: member}, {Member: member, Left: true}}); string(got) != want {
 			t.Errorf("format %d: got %q, want %q", f, got, want)
 		}
+	}
+}
+
+func TestPublicationsInEachFormat(t *testing.T) {
+	t.Parallel()
+	m := &message.Message{ID: 4, Payload: []byte("text")}
+	const push = `{"push":{"channel":"k","pub":{"data":"text","offset":4}}}` + "\n"
+	for f, want := range map[format]string{
+		lineJSON:      push,
+		eventJSON:     "data: " + push + "\n",
+		frameProtobuf: protobufPush("k", 4, appendField(appendField(nil, 4, "text"), 6, 4)),
+	} {
+		if got := f.Append(nil, "k", m); string(got) != want {
+			t.Errorf("format %d: got %q, want %q", f, got, want)
+		}
+	}
+	if got := frameProtobuf.publication(m).Data; string(got) != "text" {
+		t.Errorf("an answer in protobuf has the data %q, want the payload as it is", got)
+	}
+}
+
+func TestRefreshOfASubscriptionGetsItsOwnAnswer(t *testing.T) {
+	t.Parallel()
+	if got := frameJSON.subscribeReply(&actions.Subscribed{Join: new(gateway.Join), IsRefresh: true}); got.SubRefresh == nil || got.Subscribe != nil {
+		t.Errorf("got %+v, want only sub_refresh", got)
 	}
 }
 

@@ -25,3 +25,13 @@ func TestBriefInboxKeepsItsFirstMessageAndTheFlags(t *testing.T) {
 		t.Errorf("got %s, want %s… and a next page", got, want)
 	}
 }
+
+func TestOnlyBriefInboxOmitsTheFlagsOfUnreadMessages(t *testing.T) {
+	t.Parallel()
+	for _, isBrief := range []bool{false, true} {
+		got := encodeInbox(&inbox.Page{Messages: []inbox.Item{{ID: 4}}}, 1000, isBrief)
+		if hasFlags := bytes.Contains(got, []byte(`"read":false,"archived":false`)); hasFlags == isBrief {
+			t.Errorf("with brief = %t, the page is %s", isBrief, got)
+		}
+	}
+}
