@@ -1,9 +1,11 @@
 package pusher
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
+	"gopush/internal/access/auth"
 	"gopush/internal/actions"
 	"gopush/internal/gateway"
 )
@@ -26,5 +28,14 @@ func TestRefusalDoesNotRepeatAHugeChannel(t *testing.T) {
 	t.Parallel()
 	if got := appendRefusal(nil, strings.Repeat("x", 10_000), forbidden("no")); len(got) > 1000 {
 		t.Errorf("the refusal has %d bytes, want at most 1000", len(got))
+	}
+}
+
+func TestWrongKeyOrSecretIsRecordedAsABadSignature(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[error]error{errSignature: auth.ErrSignature, errAppKey: auth.ErrSignature, errors.New("not signed in"): nil} {
+		if got := unauthorized(cause).reason; !errors.Is(got, want) {
+			t.Errorf("%q is recorded as %v, want %v", cause, got, want)
+		}
 	}
 }
