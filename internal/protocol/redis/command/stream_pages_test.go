@@ -75,6 +75,7 @@ func TestLongKeyIsReadInPages(t *testing.T) {
 		{"XRANGE k - + COUNT 5000", plenty, k.entriesWithIDs(4, 20_000)},
 		{"XRANGE k - 1-6384", plenty, k.entriesWithIDs(4, 16_384)},
 		{"XREVRANGE k + -", plenty, k.entriesWithIDs(40_000, 4)},
+		{"XREVRANGE k + 3-9996", plenty, k.entriesWithIDs(40_000, 39_996)},
 		{"XRANGE k - +", twoPages, "-ERR"},
 		{"XREAD STREAMS k 0", plenty, headOfXread + k.entriesWithIDs(4, 40_000)},
 		{"XREAD STREAMS k 0", twoPages, headOfXread + k.entriesWithIDs(4, 4*8192)},
@@ -109,6 +110,9 @@ func TestSlowStoreShortensOnlyXread(t *testing.T) {
 			cancel()
 			if !strings.HasPrefix(string(got), want) {
 				t.Errorf("%s returns %.40q, want %.40q", line, got, want)
+			}
+			if strings.Contains(string(got), "the reply has more than") {
+				t.Errorf("%s reports a timeout as %q", line, got)
 			}
 		}
 	})

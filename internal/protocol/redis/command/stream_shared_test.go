@@ -18,6 +18,7 @@ type sharedStore struct {
 	*storeKeys
 	batches     int    // the number of batches that were read
 	failingKey  string // reads of this key's messages fail
+	since       int64  // the field Since of every KeyInfo
 	beforeInfos func()
 }
 
@@ -37,7 +38,11 @@ func (c *client) useSharedStore() *sharedStore {
 
 func (s *sharedStore) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
 	s.beforeInfos()
-	return s.storeKeys.Infos(ctx, keys)
+	infos, err := s.storeKeys.Infos(ctx, keys)
+	for i := range infos {
+		infos[i].Since = s.since
+	}
+	return infos, err
 }
 
 func (s *sharedStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
@@ -93,6 +98,7 @@ func TestBatchOfStreamsGivesTheReplyOfSingleReads(t *testing.T) {
 		"XREAD STREAMS k large l 0 0 0":                1,
 		"XREADGROUP GROUP g c STREAMS k large l > > >": 1,
 		"XREADGROUP GROUP g c STREAMS k l 0 >":         0,
+		"XREADGROUP GROUP g c STREAMS k >":             0,
 	} {
 		c := newClientWithGroups(t)
 		s := c.useSharedStore()
@@ -101,6 +107,32 @@ func TestBatchOfStreamsGivesTheReplyOfSingleReads(t *testing.T) {
 			t.Errorf("%s reads %d batches, want %d", line, s.batches, batches)
 		}
 	}
+}
+
+func TestPipelineGivesTheReplyOfASingleRead(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"XREAD STREAMS k 0", "XREAD STREAMS k l 0 0", "XREADGROUP GROUP g c STREAMS k >"} {
+		c := newClientWithGroups(t)
+		c.useSharedStore()
+		want := newClientWithGroups(t).do(line)
+		if got := c.server.NewPipeline(c.session, nil, args(line), 1).Run(t.Context(), nil); string(got) != want {
+			t.Errorf("%s is answered with %q, want %q", line, got, want)
+		}
+	}
+}
+
+func TestReadOfPendingMessagesNeitherBlocksNorDelivers(t *testing.T) {
+	t.Parallel()
+	c := newClientWithGroups(t)
+	c.useSharedStore()
+	c.begin(args("XREADGROUP GROUP g c BLOCK 0 STREAMS k 0"))
+	if c.step.Kind == command.Wait {
+		t.Error("the read waits for new messages")
+	}
+	if p := c.server.NewPipeline(c.session, nil, args("XREADGROUP GROUP g c STREAMS k 0"), 1); p != nil {
+		p.Run(t.Context(), nil)
+	}
+	c.want("XPENDING k g - + 10", "*0\r\n")
 }
 
 func TestPipelineDoesNotAnswerAReadThatNeedsMoreMemory(t *testing.T) {
@@ -167,4 +199,11 @@ func TestXREADReportsOnlyEventsThatAreLost(t *testing.T) {
 		s.failingKey = events.Key
 	}
 	c.want("XREAD STREAMS "+events.Key+" 0-40", failedRead)
+
+	// The store has begun anew after the reader's position, and its events have been removed too.
+	s.beforeInfos, s.failingKey, s.since = func() {}, "", 8
+	if _, err := s.Delete(t.Context(), events.Key, 20, 30, 40, 50); err != nil {
+		t.Fatal(err)
+	}
+	expect("0-5", 0, 1)
 }

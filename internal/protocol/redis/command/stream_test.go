@@ -351,10 +351,12 @@ func TestBlockedXREADResolvesPositions(t *testing.T) {
 		t.Errorf("waits after %v, want %v", after, want)
 	}
 
-	// The second call of Try finds a message that was stored after the first call.
+	// The second call of Try finds all messages that were stored after the first call.
 	c.want("XADD l 6-5 msg new", bulk("6-5"))
+	c.want("XADD l 6-9 msg new", bulk("6-9"))
 	reply, found := w.Try(context.Background(), nil, after)
-	if want := "*1\r\n*2\r\n$1\r\nl\r\n*1\r\n*2\r\n$3\r\n6-5\r\n*2\r\n$3\r\nmsg\r\n$3\r\nnew\r\n"; !found || string(reply) != want {
+	const fields = "*2\r\n$3\r\nmsg\r\n$3\r\nnew\r\n"
+	if want := "*1\r\n*2\r\n$1\r\nl\r\n*2\r\n*2\r\n$3\r\n6-5\r\n" + fields + "*2\r\n$3\r\n6-9\r\n" + fields; !found || string(reply) != want {
 		t.Errorf("found %q, want %q", reply, want)
 	}
 
