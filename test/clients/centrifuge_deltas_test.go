@@ -194,3 +194,17 @@ func TestCentrifugeDeltasAfterChangeOfOwner(t *testing.T) {
 	c.AwaitRing(relay, owner)
 	pushAndCheck()
 }
+
+// A subscription with deltas gets each payload as a string.
+func TestCentrifugeFilterTurnsDeltasOff(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--namespace", `[{"prefix":"doc:","deltas":true}]`)
+	plain, filtered := testkit.ConnectWire(t, n, "{}"), testkit.ConnectWire(t, n, "{}")
+	plain.Ask("subscribe", `{"channel":"doc:1","delta":"fossil"}`)
+	filtered.Ask("subscribe", `{"channel":"doc:1","delta":"fossil","tf":{"key":"a","cmp":"ex"}}`)
+
+	n.Push("doc:1", "[1]", "?tag=a:b")
+
+	plain.ExpectPush("doc:1", `"[1]"`)
+	filtered.ExpectPush("doc:1", "[1]")
+}

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coder/websocket"
+
 	"gopush/internal/testkit"
 )
 
@@ -55,5 +57,20 @@ func TestCentrifugeFrames(t *testing.T) {
 				t.Errorf("unsubscribe answers %q", got)
 			}
 		})
+	}
+}
+
+func TestCentrifugeURLWithAQueryStillSpeaksJSON(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket?format=json", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.CloseNow()
+
+	c := &testkit.WireClient{T: t, Conn: conn}
+	if got := c.Ask("connect", "{}"); got.Error.Code != 0 {
+		t.Errorf("connect fails with %+v", got.Error)
 	}
 }

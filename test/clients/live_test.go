@@ -93,6 +93,14 @@ func TestLiveRouteMarksTextAndSpreadsCrowds(t *testing.T) {
 	n.Push("a", `{}`, "")
 	expectLive(t, next, `{"id":"ID","key":"a","msg":{},"spread":1.28}`)
 	expectLive(t, openLive(t, n, ""), `{"crowd":true,"spread":1.28}`)
+
+	// A ping that only flushes does not repeat the notice of the crowd.
+	flushed := openLive(t, n, `,"flush":true`)
+	expectLive(t, flushed, `{"crowd":true,"spread":1.28}`, livePosition)
+	n.Push("b", `{}`, "?tag=kind:order")
+	if got := flushed(); !strings.Contains(got, `"key":"b"`) || !strings.Contains(got, `"spread":`) {
+		t.Errorf("the next event is %s, want the tagged signal with a spread", got)
+	}
 }
 
 func TestLiveRouteEndsPollsAndFlushes(t *testing.T) {

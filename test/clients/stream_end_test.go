@@ -101,3 +101,13 @@ func TestOnlyEventStreamsOverHTTP11HaveChunks(t *testing.T) {
 		t.Errorf("a live page's poll: %d %s", r.Status, r.Body)
 	}
 }
+
+// EventSource would reconnect for ever after the status 200.
+func TestEventStreamThatIsRefusedForGoodGetsAnErrorStatus(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--allowed-origins=https://app.example")
+	got := testkit.DoHTTP(t, "GET", n.PublicURL("/v1/sub/k"), "", "Accept", testkit.EventStreamType, "Origin", "https://other.example")
+	if got.Status != http.StatusForbidden {
+		t.Errorf("got %d %s, want 403", got.Status, got.Body)
+	}
+}
