@@ -280,3 +280,48 @@ func TestLeavingNodeIsNeededWhileItOwesResults(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyRefusedOrCutOffNodeStopsForwarding(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		k := &Keys{refusal: &s.refusal}
+		for reason, want := range map[error]error{link.ErrDiffers: message.ErrUnreachable, ErrCutOff: message.ErrUnreachable, ErrNotReached: nil} {
+			s.setAdmissionError(t.Context(), reason)
+			if err := k.refusalError(); !errors.Is(err, want) {
+				t.Errorf("with the reason %q, pushes fail with %v, want %v", reason, err, want)
+			}
+		}
+	})
+}
+
+func TestStaticNodeAsksStartingNodesBeforeItRegisters(t *testing.T) {
+	t.Parallel()
+	among(t, "wrong-starting wrong2-starting", func(t *testing.T, s *surroundings) {
+		s.list.registry = new(ownEntry)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if _, err := s.register(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("register() = %v, want it to wait until its deadline", err)
+		}
+	})
+}
+
+func TestStaticNodeIsRejectedNextToAnUnlistedOwner(t *testing.T) {
+	t.Parallel()
+	among(t, "unlisted-owner", func(t *testing.T, s *surroundings) {
+		s.list.registry = new(ownEntry)
+		if got := s.ruleOn(nil, incomingLinkBeats, allNodes); got.outcome != reject || !errors.Is(got.reason, link.ErrDiffers) {
+			t.Errorf("the ruling is %v, want a rejection with %v", got, link.ErrDiffers)
+		}
+	})
+}
+
+func TestJoiningNodeWaitsForUnreachedNodeWithRecentLease(t *testing.T) {
+	t.Parallel()
+	among(t, "mute", func(t *testing.T, s *surroundings) {
+		s.processes.writers = []Process{{Name: "mute"}}
+		if got := s.checkIsolation([]vote{{name: "mute"}}, 0); got.outcome != askAgain {
+			t.Errorf("the ruling is %v, want the node to ask again", got)
+		}
+	})
+}

@@ -93,6 +93,9 @@ func TestSubscribersAreRedirectedToCometProcess(t *testing.T) {
 			}
 			g := n.Gateway
 			wrong, refused := errors.AsType[*message.WrongNode](g.StartReceiving(t.Context(), key))
+			if refused {
+				n.subscribe(t, key) // The answer must not change if the key has a channel here.
+			}
 			switch {
 			case refused != assigned.Legacy, g.Receiving(key) == assigned.Legacy:
 				t.Errorf("%q belongs to %s: refused %t, receiving %t", key, assigned.Name, refused, g.Receiving(key))
@@ -169,8 +172,12 @@ func TestPushWaitsUntilNodeIsInRing(t *testing.T) {
 		case <-time.After(50 * time.Millisecond):
 		}
 		n.registry.setReporting(true)
+		reported := time.Now()
 		if r := <-pushed; r.Err != nil || !r.Stored {
 			t.Errorf("a push before the nodes are known: %+v, want it stored when they are", r)
+		}
+		if took := time.Since(reported); took > time.Second {
+			t.Errorf("the push ends %v after the nodes are known, want at most 1 s", took)
 		}
 	})
 }

@@ -1,10 +1,15 @@
 package cluster
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/store"
+	"gopush/internal/store/memory"
 )
 
 // oneWriter is a Processes with the instance "a", which is active for three seconds after a write.
@@ -77,6 +82,7 @@ func TestWhenAnotherFullComparisonIsDue(t *testing.T) {
 		want            bool
 	}{
 		{name: "without the registry", peer: "owner", registry: errLost},
+		{name: "without a link", peer: "mute"},
 		{name: "without the registry and a link", peer: "mute", registry: errLost, want: true},
 		{name: "without the lease", peer: "owner", lease: errLost, want: true},
 	} {
@@ -91,4 +97,54 @@ func TestWhenAnotherFullComparisonIsDue(t *testing.T) {
 			}
 		})
 	}
+}
+
+// watchedStore records whether a key has been looked up. Each lookup fails with err.
+type watchedStore struct {
+	*memory.Store
+	err     error
+	wasRead bool
+}
+
+func (s *watchedStore) Info(context.Context, string) (store.Info, error) {
+	s.wasRead = true
+	return store.Info{}, s.err
+}
+
+func TestFullComparisonIsRepeatedOnlyUntilItSucceeds(t *testing.T) {
+	t.Parallel()
+	among(t, "owner", func(t *testing.T, s *surroundings) {
+		s.list.registry = unusedList{} // An unlinked node could then own any key.
+		watched := &watchedStore{Store: memory.New(memory.Config{})}
+		hub, err := channel.Open(t.Context(), channel.Config{Store: watched, StoreTimeout: time.Minute})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, _, err := hub.Subscribe(hub.Attach(struct{ channel.Sink }{}), "k", 1); err != nil {
+			t.Fatal(err)
+		}
+
+		for _, step := range []struct {
+			name               string
+			writers            []Process
+			leaseErr, storeErr error
+			wantsRead          bool
+		}{
+			{name: "a linked node has a standby", writers: []Process{{Name: "owner", Instance: "standby"}}},
+			{name: "the standby has stopped"},
+			{name: "the lease is lost", leaseErr: errLost},
+			{name: "the lease is back, but the store fails", storeErr: errLost, wantsRead: true},
+			{name: "the store is back", wantsRead: true},
+			{name: "the comparison has succeeded"},
+		} {
+			time.Sleep(unlinkedPollInterval)
+			s.processes.writers, s.processes.err = step.writers, step.leaseErr
+			watched.err, watched.wasRead = step.storeErr, false
+
+			s.unlinked.makePass(t.Context(), hub)
+			if watched.wasRead != step.wantsRead {
+				t.Errorf("%s: the key is looked up: %t, want %t", step.name, watched.wasRead, step.wantsRead)
+			}
+		}
+	})
 }

@@ -231,10 +231,26 @@ func TestKickReportsUnreachableNodes(t *testing.T) {
 		}
 		w.cut(nodes[2])
 		waitFor(t, "the link is down", func() bool { return !nodes[0].links.To("n3").Up() })
-		if n, err := nodes[0].Kick(t.Context(), "k"); err == nil {
-			t.Errorf("Kick = %d, nil, though a node with a subscriber could not be asked", n)
-		}
+		wantKickToFail(t, nodes[0])
 	})
+}
+
+func TestKickFailsIfALinkBreaksMeanwhile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, _, nodes, w := startWithFaultyDialer(t)
+		w.freeze(nodes[2])
+		wantKickToFail(t, nodes[0])
+	})
+}
+
+// wantKickToFail checks that a Kick at n reports the failure of a node in the ring.
+func wantKickToFail(t *testing.T, n *node) {
+	t.Helper()
+	_, err := n.Kick(t.Context(), "k")
+	if _, isOutsideRing := errors.AsType[message.MissingNodes](err); err == nil || isOutsideRing {
+		t.Errorf("Kick() = %#v, want the error of a node in the ring", err)
+	}
 }
 
 // After the ring changes during subscriptions, a node has no relays left for keys that it owns.

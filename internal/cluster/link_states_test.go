@@ -102,7 +102,8 @@ func (idleHandler) Flush()             {}
 //	expired        is like untrusted, because a certificate has expired
 //
 // The peers unlisted-owner and unlisted-starting cannot be dialled. They dial this node, which
-// refuses them because they are not in its list. A peer with any other name is like "owner".
+// refuses them because they are not in its list. The peer dialling-starting is like "dialling", but
+// owns no keys. A peer with any other name is like "owner".
 func among(t *testing.T, names string, test func(t *testing.T, s *surroundings)) {
 	synctest.Test(t, func(t *testing.T) {
 		s, self := new(surroundings), link.Hello{Name: "self", Instance: "self"}
@@ -217,4 +218,4 @@ func viewOf(nodes ...Node) *view { return newView(nodes, nodes, nil, new(link.Li
 
 func isUnlisted(name string) bool { return strings.HasPrefix(name, "unlisted") }
 
-func onlyDials(name string) bool { return name == "dialling" || isUnlisted(name) }
+func onlyDials(name string) bool { return strings.HasPrefix(name, "dialling") || isUnlisted(name) }

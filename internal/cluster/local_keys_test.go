@@ -15,3 +15,13 @@ func TestNumberOfReachErrorsIsLimited(t *testing.T) {
 		t.Errorf("%d errors are remembered, want at most %d", got, maxReachErrors)
 	}
 }
+
+func TestRepeatedReachErrorIsNotNew(t *testing.T) {
+	t.Parallel()
+	var r reachErrors
+	for i, want := range []bool{true, false} {
+		if got := r.record("n2", errLost); got != want {
+			t.Errorf("the error of attempt %d is new: %t, want %t", i, got, want)
+		}
+	}
+}

@@ -69,6 +69,7 @@ func TestNotificationIsForgottenIfTheKeyReturns(t *testing.T) {
 	among(t, "", func(t *testing.T, s *surroundings) {
 		s.view.Store(viewOf(Node{Name: "self", Weight: 1, Self: true}))
 		w := &s.nonOwnerWrites
+		w.report([]string{"unsent"})
 		w.keys["k"] = notification{"former", time.Now()}
 		w.expire(time.Now().Add(time.Minute))
 		if len(w.keys) > 0 {

@@ -32,6 +32,7 @@ func TestWhichProcessesARequestMisses(t *testing.T) {
 		{name: "a linked process", peers: "owner", listed: at("owner", "owner", "owner"), wantSent: 1},
 		{name: "it fails", peers: "owner", sendErr: errLost, wantSent: 1, wantMissing: []string{"owner"}},
 		{name: "its link is down", peers: "mute", wantMissing: []string{"mute"}},
+		{name: "its link has broken", peers: "ended", listed: at("ended", "ended", "ended"), wantMissing: []string{"ended"}},
 		{name: "only the store lists it", listed: at("mute", "mute", "mute"), wantMissing: []string{"mute"}},
 		{name: "it has a namesake", peers: "owner", listed: at("owner", "standby", "owner"), wantSent: 1, wantMissing: []string{"owner"}},
 		{name: "the list is incomplete", isIncomplete: true, wantMissing: []string{"self"}},

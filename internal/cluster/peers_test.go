@@ -36,5 +36,8 @@ func TestCometsAndNamesakesAreNoPeers(t *testing.T) {
 		if members, others := s.Peers().Members(), s.Peers().Others(); !slices.Equal(members, want) || !slices.Equal(others, want) {
 			t.Errorf("Members() = %q, Others() = %q, want %q", members, others, want)
 		}
+		if asked := s.Peers().Ask(t.Context(), "", "topic", "", func([]string) error { return errLost }); !slices.Equal(asked, want) {
+			t.Errorf("Ask() asks %q, want %q", asked, want)
+		}
 	})
 }

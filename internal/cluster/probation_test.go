@@ -41,3 +41,15 @@ func TestNodeIsUnstableAfterTwoCloseCrashes(t *testing.T) {
 		})
 	}
 }
+
+func TestProbationIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	among(t, "owner", func(t *testing.T, s *surroundings) {
+		log := s.captureLog()
+		s.isOnProbation(t.Context(), 0)
+		s.isOnProbation(t.Context(), 0)
+		if got := strings.Count(log.String(), "crashed repeatedly"); got != 1 {
+			t.Errorf("the log has %q, want one warning", log)
+		}
+	})
+}

@@ -1,6 +1,9 @@
 package cluster
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 func TestRelayWaitsForNothingWithoutALinkToTheOwner(t *testing.T) {
 	t.Parallel()
@@ -27,4 +30,30 @@ func TestRelayWaitsForNothingWithoutALinkToTheOwner(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRelayIgnoresConfirmationOfFormerOwner(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		rs := newRelays(s.localNode, openHub(t), &s.view)
+		rs.shard("k").keys["k"] = &relay{owner: "new"}
+		rs.Followed("former", "k", 0)
+		if rs.renewIfLive("new", "k") {
+			t.Error("the relay is live, although the new owner has not confirmed it")
+		}
+	})
+}
+
+func TestOnlyLongIdleRelaysAreRemoved(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		rs, now := newRelays(s.localNode, openHub(t), &s.view), time.Now()
+		for key, since := range map[string]time.Time{"in use": {}, "just idle": now, "long idle": now.Add(-time.Minute)} {
+			rs.shard(key).keys[key] = &relay{idleSince: since}
+			rs.removeIdle(now)
+			if _, isKept := rs.shard(key).keys[key]; isKept != (key != "long idle") {
+				t.Errorf("the relay that is %s is kept: %t", key, isKept)
+			}
+		}
+	})
 }

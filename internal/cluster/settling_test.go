@@ -31,8 +31,13 @@ func TestWaitForSettlingIsLimited(t *testing.T) {
 	t.Parallel()
 	among(t, "", func(t *testing.T, s *surroundings) {
 		k := &Keys{topology: s.topology, relays: newRelays(s.localNode, nil, &s.view)}
-		defer s.HoldView()()
 		began := time.Now()
+		k.awaitSettled(t.Context(), s.view.Load())
+		if got := time.Since(began); got != 0 {
+			t.Fatalf("in a settled cluster, the wait takes %v, want no time", got)
+		}
+
+		defer s.HoldView()()
 		k.awaitSettled(t.Context(), s.view.Load())
 		if got, want := time.Since(began), s.beat/2; got != want {
 			t.Errorf("while keys are being moved, the wait takes %v, want %v", got, want)
@@ -48,4 +53,27 @@ func TestOnlyMovedKeysWaitForSettling(t *testing.T) {
 			t.Errorf("with the new owner %s, hasMovedUnstored() = %t, want %t", owner, got, want)
 		}
 	}
+}
+
+// refreshedRegistry is a StoreRegistry that records whether it was told to read the nodes again.
+type refreshedRegistry struct {
+	StoreRegistry
+	isRefreshed bool
+}
+
+func (r *refreshedRegistry) Refresh() { r.isRefreshed = true }
+
+func TestInquiryAboutAnotherRingRefreshesTheRegistry(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		k := &Keys{topology: s.topology, relays: newRelays(s.localNode, nil, &s.view)}
+		for ring, want := range map[string]bool{s.view.Load().describeRing(): false, "another ring": true} {
+			registry := new(refreshedRegistry)
+			s.topology.registry = registry
+			_, _ = k.answerUnsettled(t.Context(), ring)
+			if registry.isRefreshed != want {
+				t.Errorf("after an inquiry about %s, the registry is refreshed: %t, want %t", ring, registry.isRefreshed, want)
+			}
+		}
+	})
 }

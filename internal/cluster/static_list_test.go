@@ -62,3 +62,23 @@ func TestBeginningAndEndOfNameConflictAreLogged(t *testing.T) {
 		}
 	})
 }
+
+func TestStaticListAllowsItsNodesAndTheOwnName(t *testing.T) {
+	t.Parallel()
+	list := staticList{&localNode{name: "n1"}, new(ownEntry)}
+	for name, want := range map[string]bool{"n1": true, "n2": true, "n3": false} {
+		if got := list.allows(name); got != want {
+			t.Errorf("allows(%s) = %t, want %t", name, got, want)
+		}
+	}
+}
+
+func TestStaticListOverridesAdvertisedAddresses(t *testing.T) {
+	t.Parallel()
+	list := staticList{registry: new(ownEntry)}
+	for name, want := range map[string][]string{"n2": {"b:1"}, "n3": {"advertised:1"}} {
+		if got := list.addresses(name, []string{"advertised:1"}); !slices.Equal(got, want) {
+			t.Errorf("addresses(%s) = %q, want %q", name, got, want)
+		}
+	}
+}

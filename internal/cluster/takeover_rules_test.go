@@ -128,3 +128,19 @@ func TestTakeoverNeedsAnAnswerFromAllButTheSuspect(t *testing.T) {
 		}
 	})
 }
+
+func TestTakeoverFromNodeWithoutLinkEndsButIsRememberedForAWhile(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		node := Node{Name: "n2", Weight: 1}
+		s.view.Store(viewOf(node))
+		s.takeovers.begin(node, "crashed")
+		for _, want := range []string{"crashed", ""} {
+			s.takeovers.endOutdated()
+			if got := s.takeovers.lastFrom("n2"); got.isActive || got.instance != want {
+				t.Errorf("the last takeover is %+v, want an ended one with the instance %q", got, want)
+			}
+			time.Sleep(2 * unstableBeats * s.beat)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -39,11 +40,12 @@ func TestNewViewWaitsOnlyForLinksThatMayComeUp(t *testing.T) {
 
 func TestWhichNodesAreDialled(t *testing.T) {
 	t.Parallel()
-	among(t, "mute owner", func(t *testing.T, s *surroundings) {
+	among(t, "mute namesake owner", func(t *testing.T, s *surroundings) {
+		s.name = "namesake"
 		s.view.Store(new(view))
 		s.registered.Store(&[]Node{{Name: "self", Self: true}, {Name: "comet", Legacy: true}, {Name: "new", Admin: []string{"new"}}})
 		s.dialPeers()
-		for name, want := range map[string]bool{"new": true, "owner": true, "mute": false, "self": false, "comet": false} {
+		for name, want := range map[string]bool{"new": true, "owner": true, "mute": false, "namesake": false, "self": false, "comet": false} {
 			if got := s.links.To(name) != nil; got != want {
 				t.Errorf("%s is dialled: %t, want %t", name, got, want)
 			}
@@ -55,7 +57,7 @@ func TestOnlyAnUnexpectedEndOfALinkIsAWarning(t *testing.T) {
 	t.Parallel()
 	among(t, "", func(t *testing.T, s *surroundings) {
 		h := &linkHandler{Cluster: s.Cluster, relays: newRelays(s.localNode, nil, &s.view)}
-		for err, want := range map[error]string{link.ErrRemoved: "level=INFO", errLost: "level=WARN"} {
+		for err, want := range map[error]string{link.ErrRemoved: "level=INFO", link.ErrLeft: "level=INFO", errLost: "level=WARN"} {
 			log := s.captureLog()
 			h.Down("n2", err)
 			if !strings.Contains(log.String(), want) {
@@ -75,6 +77,31 @@ func TestEmptyRegistryIsAWarningOnlyAfterJoining(t *testing.T) {
 			if got := strings.Contains(log.String(), "lists no nodes"); got != hasJoined {
 				t.Errorf("the node has joined: %t; the log has %q", hasJoined, log)
 			}
+		}
+	})
+}
+
+func TestAdmissionDoesNotMoveKeysBeforeNewLinksAreReady(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		s.beginReport([]Node{{Name: "mute", Weight: 1, Admin: []string{"mute"}}})
+		ctx, cancel := context.WithTimeout(t.Context(), newLinkTimeout/2)
+		defer cancel()
+		s.applyAdmission(ctx)
+		if got := s.Nodes(); len(got) > 0 {
+			t.Errorf("during the report, Nodes() = %v, want none", got)
+		}
+	})
+}
+
+func TestLastOwnerCanGiveUpItsKeys(t *testing.T) {
+	t.Parallel()
+	among(t, "", func(t *testing.T, s *surroundings) {
+		s.topology.onChange = func() {}
+		s.view.Store(viewOf(Node{Name: "self", Weight: 1, Self: true}))
+		s.removeSelfFromRing()
+		if s.Owns("k") {
+			t.Error("the node still owns a key")
 		}
 	})
 }

@@ -223,3 +223,12 @@ func TestNodeThatIsNotDialledYetIsSilent(t *testing.T) {
 		}
 	})
 }
+
+func TestVoteOfDiallingNodeFollowsItsOwnHello(t *testing.T) {
+	t.Parallel()
+	among(t, "dialling dialling-starting", func(t *testing.T, s *surroundings) {
+		if got := s.voters.requestVote(t.Context(), "dialling-starting", allNodes); got.status != voteNoOutboundRoute || got.joined {
+			t.Errorf("the vote is %+v, want that of an unreached node without keys", got)
+		}
+	})
+}

@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"gopush/internal/channel"
 	"gopush/internal/cluster/link"
 	"gopush/internal/message"
 )
@@ -102,5 +104,39 @@ func TestNoPushWaitsInAStoppedNode(t *testing.T) {
 	w.stop()
 	if w.add(newBatch(new(view), "n2", message.Push{Key: "k"})) {
 		t.Error("add() = true, want false")
+	}
+}
+
+// countingCaller is a message.Caller that counts the calls of NoteWait.
+type countingCaller struct {
+	message.Caller
+	waits int
+}
+
+func (c *countingCaller) NoteWait() { c.waits++ }
+
+func TestCallerLearnsOnceThatItsPushesWait(t *testing.T) {
+	t.Parallel()
+	caller := new(countingCaller)
+	call := &pushCall{caller: caller}
+	call.noteWait()
+	call.noteWait()
+	if caller.waits != 1 {
+		t.Errorf("the caller is notified %d times, want once", caller.waits)
+	}
+}
+
+func TestHubLearnsOfPushesThatMayHaveReachedNoOwner(t *testing.T) {
+	t.Parallel()
+	k := &Keys{Hub: openHub(t)}
+	var got []string
+	k.SetFeatures(channel.Features{OnRefused: func(key string) { got = append(got, key) }})
+
+	k.noteFailures(
+		[]message.Push{{Key: "unsent"}, {Key: "unanswered"}, {Key: "failed at its owner"}},
+		[]message.Result{{Err: message.ErrUnreachable}, {Err: link.ErrBroken}, {Err: message.ErrUnknown}},
+	)
+	if want := []string{"unsent", "unanswered"}; !slices.Equal(got, want) {
+		t.Errorf("the hub learns of %q, want %q", got, want)
 	}
 }

@@ -202,6 +202,9 @@ func TestFailedRepeatKeepsUnknownOutcome(t *testing.T) {
 		if !errors.Is(err, message.ErrUnknown) || errors.Is(err, message.ErrUnavailable) {
 			t.Errorf("the push returned %v, want an unknown outcome", err)
 		}
+		if got := nodes[0].links.Stats.ForwardFailed.Load(); got != 1 {
+			t.Errorf("%d pushes count as not forwarded, want 1", got)
+		}
 	})
 }
 
