@@ -106,6 +106,7 @@ func TestVerdictKeepsItsCause(t *testing.T) {
 			f.Stored, f.Last, f.Policy.IsUnstored = nil, 0, true
 			f.Records = []records.Record{refusalOf("", -time.Second, records.TokenSignature)}
 		}, why.NotStored, "raise default_expire", "expire above 0"},
+		"an unknown key may be misspelled": {func(f *why.Facts) { f.Stored, f.Last = nil, 0 }, why.NeverPushed, "Check the key and the ID.", ""},
 		"an expired message keeps the advice about the secret": {func(f *why.Facts) {
 			f.Stored = f.Stored[:1]
 			f.Records = []records.Record{refusalOf("", -time.Second, records.TokenSignature)}
@@ -170,6 +171,7 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 	neverStored := func(f *why.Facts) { f.Stored, f.Last = f.Stored[:1], m0 }
 	emptied := func(f *why.Facts) { f.Stored, f.Last, f.CompleteAfter = nil, 0, m2 }
 	nodeLeft := func(f *why.Facts) { f.Departures = []why.Departure{{Node: "n2", Time: afterNoon(second)}} }
+	bobIsBehind := func(f *why.Facts) { f.Positions = []why.Position{position("bob", "phone", m0)} }
 	aliceConfirmed := func(f *why.Facts) { f.Positions = []why.Position{position("alice", "phone", m1)} }
 
 	for name, test := range map[string]struct {
@@ -198,6 +200,7 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		"the older tab is still open": {
 			tabs: tabs{stalled, closed(tab("bob", -minute, 0), -second, "peer_closed")}, outcome: why.Waiting, want: "is connected, but has not yet read",
 		},
+		"the newer tab is still open": {tabs: tabs{offline, tab("bob", -minute, 0)}, outcome: why.Waiting, want: "is connected, but has not yet read"},
 		"the older tab has ended last": {
 			tabs: tabs{left("bob", "heartbeat_timeout"), closed(tab("bob", -minute, 0), -30*second, "peer_closed")}, outcome: why.Waiting, want: "ago: no heartbeat came",
 		},
@@ -223,6 +226,15 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		"lost behind a proxy, then back": {
 			tabs: tabs{with(proxied, func(r *records.Record) { r.Unacknowledged = 0 }), resumed(minute, m1)}, outcome: why.Late, want: "had lost its network",
 		},
+		"the program has stopped, then is back": {
+			tabs: tabs{closed(bob, second, "failed"), resumed(2*hour+second, m1)}, change: func(f *why.Facts) { f.Now = afterNoon(3 * hour) },
+			outcome: why.Late, want: "2 h late. It was sent at once, but the client's program had stopped.", unwanted: "may also have arrived",
+		},
+		"two users are late": {
+			tabs:    tabs{offline, closed(tab("carol", -minute, m0), -second, "failed"), back("carol", 7, m0, m1), resumed(2*minute, m1)},
+			outcome: why.Late, want: `The last one, user "bob"`,
+		},
+		"lost twice":                                                 {tabs: tabs{lost, with(resumed(minute, m1), unacknowledged)}, outcome: why.Unconfirmed, want: "had lost its network. It is sent again"},
 		"lost, then back with a later ID":                            {tabs: tabs{lost, back("bob", 7, m2, 0)}, outcome: why.Unconfirmed, want: "sent the ID of a later message"},
 		"lost, then back after a gap":                                {tabs: tabs{lost, back("bob", 7, m2, 0)}, change: expired, outcome: why.Unconfirmed, want: "may have been gone"},
 		"one user is lost, then reloads":                             {tabs: tabs{alice, lost, tab("bob", minute, 0)}, outcome: why.Unconfirmed, want: "(sent, never acknowledged)"},
@@ -240,6 +252,7 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		"expired, then back":            {tabs: tabs{offline, resumed(minute, 0)}, change: expired, outcome: why.Gone, want: "returned 1 min after", unwanted: "does not know"},
 		"expired, and one user is back": {tabs: tabs{alice, offline, resumed(minute, 0)}, change: expired, outcome: why.Gone, want: "(no longer stored when"},
 		"expired, then refused":         {tabs: tabs{offline, refused}, change: expired, outcome: why.Gone, want: "When the client returned, it was refused"},
+		"expired after a disconnect":    {tabs: tabs{slow}, change: expired, outcome: why.Gone, unwanted: "before the push"},
 		"expired after two subscriptions": {
 			tabs: tabs{closed(stalled, -minute, "slow"), closed(tab("bob", -30*second, 0), -second, "failed")}, change: expired,
 			outcome: why.Gone, want: "before the push: the network broke",
@@ -259,6 +272,7 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 			outcome: why.Gone, want: `deleted by "ops"`,
 		},
 
+		"a client is refused": {tabs: tabs{refusalOf("", minute, records.TokenMissing)}, outcome: why.Waiting, want: "No client could subscribe"},
 		"the user is refused": {tabs: tabs{refused}, change: onlyBob, outcome: why.Waiting, want: `User "bob" could not subscribe`},
 		"another spelling of the user is refused": {
 			tabs: tabs{refusalOf("Bob", minute, records.OtherOwner)}, change: func(f *why.Facts) { f.User, f.Owner = "bob", "bob" },
@@ -285,7 +299,12 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 
 		"a read without a user or connection": {reads: readAt("", minute, m0, m1), outcome: why.Waiting, want: "No client has subscribed"},
 		"a read just after the push":          {reads: readAt("bob", second/2, m0, m1), outcome: why.Delivered, want: "read the message from the history"},
-		"a read with a slow clock":            {tabs: tabs{bob}, reads: readAt("bob", -second, m0, m1), outcome: why.Delivered, unwanted: "from the history"},
+		"a read, and an unrelated refusal": {
+			tabs: tabs{refusalOf("", -second, records.TokenMissing)}, reads: readAt("bob", minute, m0, m1),
+			change: func(f *why.Facts) { f.Records[0].IsKeyUncertain = true }, outcome: why.Late, unwanted: "possible cause",
+		},
+		"a read has no unstored message": {tabs: tabs{alice, stalled}, reads: readAt("bob", minute, m0, m2), change: neverStored, outcome: why.Unknown, want: "1 of 2 users"},
+		"a read with a slow clock":       {tabs: tabs{bob}, reads: readAt("bob", -second, m0, m1), outcome: why.Delivered, unwanted: "from the history"},
 		"a read on the client's connection": {
 			tabs: tabs{with(tab("", minute, 0), func(r *records.Record) { r.Address = netip.AddrPort{} })}, reads: readAt("", minute, m0, m1),
 			outcome: why.Late, want: "It read the message from the history.", unwanted: "different client",
@@ -309,6 +328,7 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		"unstored by default, but perhaps stored": {
 			tabs: tabs{tab("bob", -hour, m2)}, change: func(f *why.Facts) { unstored(f); f.Last = m2 }, outcome: why.Unknown, want: `If it was pushed, it was sent to user "bob"`,
 		},
+		"never stored, and the user is refused":  {tabs: tabs{offline, refused}, change: neverStored, outcome: why.NotStored, want: "When the client returned, it was refused"},
 		"never stored, and no client is known":   {change: neverStored, outcome: why.NotStored, unwanted: "No client has subscribed"},
 		"never stored, and a later one was sent": {tabs: tabs{tab("bob", -hour, m2)}, change: neverStored, outcome: why.Unknown, want: `it was sent to user "bob"`},
 		"never stored, and the start of a subscription is unknown": {
@@ -342,16 +362,31 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		"another instance has ended before":        {change: func(f *why.Facts) { f.WasShared = afterNoon(-minute).After }, outcome: why.Waiting},
 		"a node has left, and it was sent":         {tabs: tabs{lost}, change: nodeLeft, outcome: why.Unconfirmed, want: "n2 has left"},
 		"records are cut off, and a user lacks it": {tabs: tabs{alice, stalled}, change: func(f *why.Facts) { f.HasMoreRecords = true }, outcome: why.Waiting},
-		"a node has left, and no client is known":  {change: nodeLeft, outcome: why.Unknown, want: "on the remaining nodes"},
+		"records begin later, and it was sent":     {tabs: tabs{lost}, change: func(f *why.Facts) { f.Since = afterNoon(10 * second) }, outcome: why.Unconfirmed},
+		"records are cut off, and a user is late": {
+			tabs: tabs{alice, offline, resumed(minute, m1)}, change: func(f *why.Facts) { f.HasMoreRecords = true }, outcome: why.Unknown, want: "too many connections",
+		},
+		"a node has left, and it came late": {tabs: tabs{resumed(minute, m1)}, change: nodeLeft, outcome: why.Late, want: "so deliveries from there are not known"},
+		"a node has left, and one of two positions is behind": {
+			change: func(f *why.Facts) {
+				nodeLeft(f)
+				f.Positions = []why.Position{position("bob", "phone", m0), position("alice", "phone", m1)}
+			}, outcome: why.Waiting,
+		},
+		"a node has left, and no client is known": {change: nodeLeft, outcome: why.Unknown, want: "on the remaining nodes"},
 		"a node has left, and a user filters": {
 			tabs:    tabs{with(alice, func(r *records.Record) { r.HasFilter = true })},
-			change:  func(f *why.Facts) { nodeLeft(f); f.Positions = []why.Position{position("bob", "phone", m0)} },
+			change:  func(f *why.Facts) { nodeLeft(f); bobIsBehind(f) },
 			outcome: why.Unknown, want: "Not known, because n2 has left",
 		},
 		"a node has left, and a position is behind": {
-			change: func(f *why.Facts) { nodeLeft(f); f.Positions = []why.Position{position("bob", "phone", m0)} }, outcome: why.Waiting, want: "n2 has left",
+			change: func(f *why.Facts) { nodeLeft(f); bobIsBehind(f) }, outcome: why.Waiting, want: "n2 has left",
 		},
 
+		"only a position is known": {change: bobIsBehind, outcome: why.Waiting, want: `Not acknowledged by user "bob".`, unwanted: "Not received"},
+		"a position says more than an uncertain record": {
+			tabs: tabs{alice, with(stalled, func(r *records.Record) { r.After = records.AfterUnknown })}, change: bobIsBehind, outcome: why.Waiting, want: "(no acknowledgement)",
+		},
 		"a disconnected client can still confirm":         {tabs: tabs{kicked}, change: aliceConfirmed, outcome: why.Waiting},
 		"a client that names no device can still confirm": {tabs: tabs{anonymous}, change: aliceConfirmed, outcome: why.Waiting},
 		"a device whose position was removed cannot confirm": {

@@ -380,6 +380,13 @@ func TestEmptyKeyIsNoVariant(t *testing.T) {
 	}
 }
 
+func TestVariantsOfANumberHaveNoLetters(t *testing.T) {
+	t.Parallel()
+	if all := why.Variants("12"); strings.Contains(strings.Join(all, ""), "a") {
+		t.Errorf(`Variants("12") = %q, want no letters`, all)
+	}
+}
+
 func TestVariantsAreUTF8(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{"café", "a\xff "} {
