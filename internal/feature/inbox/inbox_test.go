@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -70,6 +71,36 @@ func TestIDThatWasNeverIssuedCannotBeSeen(t *testing.T) {
 	f.expectChange("k", Change{Seen: new(ID(2))}, message.ErrNotIssued)
 }
 
+func TestTimeCannotBeSeen(t *testing.T) {
+	f := newFixture(t)
+	m := message.Message{Key: "k", ID: message.IDAt(f.now()), Expires: message.Never}
+	if err := f.memory.Append(t.Context(), []store.Entry{{Message: m}})[0]; err != nil {
+		t.Fatal(err)
+	}
+	c := Change{Seen: new(ID(f.now().UnixMilli()))}
+	if _, err := f.service.Change(t.Context(), grant.ForBackend("k"), device("ann", ""), c); err == nil {
+		t.Error("a time in milliseconds is accepted as the last seen ID")
+	}
+}
+
+func TestValidFieldDoesNotHideAnInvalidMark(t *testing.T) {
+	t.Parallel()
+	for _, c := range []Change{{Mark: "starred"}, {IDs: []ID{1}}} {
+		c.Seen = new(ID(1))
+		if err := c.Check(); err == nil || !strings.HasPrefix(err.Error(), "mark is") {
+			t.Errorf("Check(%+v) = %v, want an error about the mark", c, err)
+		}
+	}
+}
+
+func TestLimitOfZeroReturnsOnlyTheCounts(t *testing.T) {
+	f := newFixture(t)
+	f.push("k", time.Hour, "", "")
+	if page := f.expectInbox(Query{Limit: new(0)}); page.Unread != 2 {
+		t.Errorf("the counts are %+v, want 2 unread messages", page.State)
+	}
+}
+
 func TestLongPageHasALimit(t *testing.T) {
 	f := newFixture(t)
 	f.push("k", time.Hour, make([]string, maxLongPage+5)...)
@@ -85,12 +116,12 @@ func TestLargeEditsKeepTheirPayloadsAndPlaces(t *testing.T) {
 	f := newFixture(t)
 	f.push("k", time.Hour, "", "", "")
 	for i := range int64(3) {
-		m := message.Message{Key: "k", ID: 4 + i, Prev: 3 + i, Expires: message.Never, Payload: make([]byte, maxInboxBytes), Meta: &message.Meta{First: 1 + i}}
+		m := message.Message{Key: "k", ID: 4 + i, Prev: 3 + i, Expires: message.Never, Payload: make([]byte, maxInboxBytes+1), Meta: &message.Meta{First: 1 + i}}
 		if err := f.memory.Append(t.Context(), []store.Entry{{Message: m}})[0]; err != nil {
 			t.Fatal(err)
 		}
 	}
-	if last := f.expectInbox(Query{}, 3, 2, 1).Messages; len(last) != 1 || len(last[0].Payload) != maxInboxBytes {
+	if last := f.expectInbox(Query{}, 3, 2, 1).Messages; len(last) != 1 || len(last[0].Payload) != maxInboxBytes+1 {
 		t.Errorf("the last page has %d messages, and the first has %d bytes; want one whole edit", len(last), len(last[0].Payload))
 	}
 }
