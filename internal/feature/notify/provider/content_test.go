@@ -16,6 +16,13 @@ func TestOnlyABackendsLinkReachesThePhone(t *testing.T) {
 		if got := f.deliver(t, n); !strings.Contains(got.JSON, `"url":"/issues/7"`) {
 			t.Errorf("a backend's message is sent as %s, want its url", got.JSON)
 		}
+		n.Message.Meta = new(message.Meta)
+		if got := f.deliver(t, n); !strings.Contains(got.JSON, `"url":"/issues/7"`) {
+			t.Errorf("a backend's message with metadata is sent as %s, want its url", got.JSON)
+		}
+		if got := f.deliver(t, notification(`{"title":"A"}`, "")); strings.Contains(got.JSON, `"url"`) {
+			t.Errorf("a message without a link is sent as %s, want no url", got.JSON)
+		}
 		n.Message.Meta = &message.Meta{Sender: &message.Sender{}}
 		if got := f.deliver(t, n); strings.Contains(got.JSON, "/issues/7") {
 			t.Errorf("a client's message is sent as %s, want no url", got.JSON)

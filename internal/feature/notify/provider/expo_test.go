@@ -65,3 +65,38 @@ func TestExpoErrorOutweighsItsReceipts(t *testing.T) {
 		t.Errorf("Receipts() = %v, %v; want only the error", answers, err)
 	}
 }
+
+func TestExpoResponseWithoutAValidResultIsAFailure(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		status       int
+		body, remedy string
+	}{
+		{http.StatusOK, `{}`, ""},
+		{http.StatusUnauthorized, `{"data":[{"status":"ok"}]}`, "access token"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(test.status)
+			io.WriteString(w, test.body)
+		}))
+		t.Cleanup(server.Close)
+		app, err := NewApp(Config{Service: "expo", URL: server.URL})
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		t.Cleanup(cancel)
+		n := &Notification{Token: "ExponentPushToken[a]"}
+		r, err := app.NewRequest(ctx, n)
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		if a := app.Send(ctx, n, r); a.Outcome != Failed || !strings.Contains(a.Remedy, test.remedy) {
+			t.Errorf("%+v: the answer is %+v, want a failure with that remedy", test, a)
+		}
+		if answers, err := app.Receipts(ctx, []string{"a"}); err == nil {
+			t.Errorf("%+v: Receipts() = %v, want an error", test, answers)
+		}
+	}
+}
