@@ -142,6 +142,11 @@ func TestOptionsAreTranslated(t *testing.T) {
 		{"client.insecure: true\nwebsocket.message_size_limit: 99000\nemulation.max_request_body_size: 65536", "", "max_message_bytes = 99000", ""},
 		{"client.disallow_anonymous_connection_tokens: true", "", `auth = "token"`, "require_user"},
 		{"user_subscribe_to_personal: true\nuser_personal_channel_namespace: ab\nnamespaces: [{name: ab}]", "", `personal_key_prefix = "ab:#"`, ""},
+		{"user_subscribe_to_personal: true", "", `personal_key_prefix = "#"`, ""},
+		{"channel.namespace_boundary: ''", "", `namespace_separator = ":"`, ""},
+		{"channel_namespace_boundary: /", "", `namespace_separator = "/"`, ""},
+		{"client.connection_limit: ''", "", `auth = "token"`, "max_connections ="},
+		{"allow_publish_for_client: true\nnamespaces: [{name: ab}]", "", "client_publish_rate = 0", ""},
 		{"join_leave: true", "", "presence = \"nobody\"\nlist_members = false\njoin_leave = \"requested\"", ""},
 		{"join_leave: true\npresence: true\nforce_push_join_leave: true", "", `join_leave = "all"`, "list_members"},
 		{"allowed_delta_types: [fossil]", "", "deltas = true", ""},
@@ -228,6 +233,8 @@ func TestOtherOptionsAreListed(t *testing.T) {
 		{`{"rpc": {"proxy": {"endpoint": "http://b"}}}`, "", "rpc.proxy.endpoint", "No event uses"},
 		{`{"websocket": {"handler_prefix": "/ws"}}`, "", "websocket.handler_prefix", "/connection/websocket"},
 		{`{"allowed_origins": ["http://localhost:*"]}`, "", "allowed_origins", "left out"},
+		{"channel.max_length: 300", "", "channel.max_length", "the result has 255"},
+		{"client.insecure: false", "", "client.token.hmac_secret_key", "every token is refused"},
 		{"client.expired_close_delay: 1m", "", "client.expired_close_delay", "get a new token within this time"},
 		{"websocket.message_size_limit: 1000", "", "websocket.message_size_limit", "Clients cannot publish"},
 		{insecureUserChannels, "", "channel.without_namespace.allow_user_limited_channels", "Despite client.insecure"},
@@ -264,6 +271,20 @@ func TestTranslatedOptionsAreNotCalledUnused(t *testing.T) {
 
 // recoverable holds the options of channels whose clients recover five publications.
 const recoverable = "channel.without_namespace: {force_recovery: true, history_size: 5, history_ttl: 1m}"
+
+func TestNotesAreLeftOutWhereTheyDoNotApply(t *testing.T) {
+	t.Parallel()
+	for text, unwanted := range map[string]string{
+		recoverable:                "at most 300",
+		"client.insecure: true":    "every token is refused",
+		"token_hmac_secret_key: s": "every token is refused",
+		"channel.max_length: 255":  "outside the range",
+	} {
+		if notes := fmt.Sprint(importText(t, text).Notes); strings.Contains(notes, unwanted) {
+			t.Errorf("%q has the notes %s, want none with %q", text, notes, unwanted)
+		}
+	}
+}
 
 func TestReadLimitsOfANamespaceAreKnown(t *testing.T) {
 	t.Parallel()
@@ -315,6 +336,7 @@ func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 		"channel.private_prefix: '!'",
 		"channel_private_prefix: ''",
 		"channel_user_boundary: '@'\nallow_user_limited_channels: true",
+		"channel_user_boundary: '@'\nuser_subscribe_to_personal: true",
 		"channel_user_separator: ;\nallow_user_limited_channels: true",
 		"channel.publication_data_format: json_object\nclient.insecure: true",
 		"client_recovery_max_publication_limit: 1\nforce_recovery: true\nhistory_size: 5\nhistory_ttl: 1m",
@@ -367,6 +389,14 @@ func TestVariablesThatDoNotFitTheFileFail(t *testing.T) {
 		if failures := importText(t, tt.text, tt.variable).Failures; !strings.Contains(fmt.Sprint(failures), tt.want) {
 			t.Errorf("%q with %q: got the failures %v, want %q", tt.text, tt.variable, failures, tt.want)
 		}
+	}
+}
+
+func TestUnknownProxyNameIsExplained(t *testing.T) {
+	t.Parallel()
+	failures := importText(t, "connect_proxy_name: missing\ngranular_proxy_mode: true").Failures
+	if want := "no proxy with this name"; !strings.Contains(fmt.Sprint(failures), want) {
+		t.Errorf("got the failures %v, want %q", failures, want)
 	}
 }
 
