@@ -1,8 +1,13 @@
 package config_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/alecthomas/kong"
+
+	"gopush/internal/config"
 )
 
 func TestMistakesInAccessSettingsAreReported(t *testing.T) {
@@ -27,6 +32,44 @@ func TestMistakesInAccessSettingsAreReported(t *testing.T) {
 	} {
 		if _, err := loadNamespaces(t, file); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want a mistake with %q", file, err, want)
+		}
+	}
+}
+
+func TestPublicAPINeedsAPIKeysAndEncryption(t *testing.T) {
+	t.Parallel()
+	const exposed = "--api-keys=web:0123456789abcdef --auth=token --public=0.0.0.0:8000"
+	for flags, want := range map[string]string{
+		"":      "public_api needs api_keys",
+		exposed: "public_api needs TLS",
+		exposed + " --trusted-proxies=127.0.0.1/32": "public_api needs TLS",
+		exposed + " --trusted-proxies=10.0.0.5/32":  "<nil>",
+		exposed + newCertificateQuery(t):            "<nil>",
+	} {
+		if _, err := config.Load(append(strings.Fields(flags), "--public-api"), nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q gives %v, want %s", flags, err, want)
+		}
+	}
+}
+
+func TestMissingClientCAIsReported(t *testing.T) {
+	t.Parallel()
+	admin := "--admin=127.0.0.1:8000" + newCertificateQuery(t) + "&tls_client_ca=missing.pem"
+	if _, err := config.Load([]string{admin}, nil); !strings.Contains(fmt.Sprint(err), "no such file") {
+		t.Errorf("got %v, want a mistake about the missing file", err)
+	}
+}
+
+func TestTokensAreNeededByDefaultOnlyIfAKeyImpliesIt(t *testing.T) {
+	t.Parallel()
+	const key = "--jwt.hmac-secret=0123456789abcdef"
+	for args, want := range map[string]bool{"": false, key: true, key + " --auth=token": false} {
+		var flags config.Flags
+		if _, err := kong.Must(&flags, config.Options(nil)...).Parse(strings.Fields(args)); err != nil {
+			t.Fatal(err)
+		}
+		if got := flags.NeedsTokensByDefault(); got != want {
+			t.Errorf("%q: NeedsTokensByDefault() = %t, want %t", args, got, want)
 		}
 	}
 }

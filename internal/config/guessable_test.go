@@ -47,6 +47,9 @@ func TestGuessableSecretsAreRefusedUnlessAllowed(t *testing.T) {
 		causes[fmt.Sprintf(form, "create the secrets in .env")] = "placeholder"
 	}
 	causes["GOPUSH_JWT_HMAC_SECRET=a-string-secret-at-least-256-bits-long"] = "placeholder"
+	causes["GOPUSH_API_KEYS=9f86d081884c7d659a2feaa0c55ad015:Production-EU"] = "write NAME:SECRET"
+	causes["GOPUSH_API_KEYS=9f86d081884c7d65:CRM"] = "write NAME:SECRET"
+	causes["GOPUSH_JWT_OLD_HMAC_SECRET=${OLD_KEY}"] = "remove this setting"
 	causes["GOPUSH_HOOKS_SECRET=changeme"] = "placeholder"
 	causes["GOPUSH_CLUSTER_SECRET=<the secret of the cluster>"] = "move this text to cluster.old_secret"
 	for variable, cause := range causes {
@@ -98,6 +101,10 @@ func TestRandomSecretsAreAcceptedInEveryEncoding(t *testing.T) {
 func TestPasswordsOfOtherServersMayBePlaceholders(t *testing.T) {
 	t.Parallel()
 	if _, err := config.Load([]string{"--store=redis", "--redis.address=127.0.0.1:6379", "--redis.password=changeme"}, nil); err != nil {
+		t.Error(err)
+	}
+	registryLogin := []string{"--cluster.secret=0123456789abcdef", "--cluster.registry-username=a", "--cluster.registry-password=changeme"}
+	if _, err := config.Load(slices.Concat(clusterArgs, registryLogin), nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -175,6 +182,8 @@ func TestSettingsThatProtectNothingAreRefused(t *testing.T) {
 		`rules = ["private/ =subscribe:nobody"]`:                               "ends with a space",
 		"trusted_networks = ['10.0.0.0/8']\ntrusted_proxies = ['0.0.0.0/0']":   "needs no API key",
 		"trusted_networks = ['10.0.0.0/8']\ntrusted_proxies = ['10.0.0.5/32']": "<nil>",
+		"proxy_protocol = 'required'":                                          "needs trusted_proxies",
+		"proxy_protocol = 'required'\ntrusted_proxies = ['10.0.0.5/32']":       "<nil>",
 		"trusted_proxies = ['0.0.0.0/0']":                                      "<nil>",
 	} {
 		if _, err := loadNamespaces(t, file); !strings.Contains(fmt.Sprint(err), want) {

@@ -53,6 +53,15 @@ func TestLaterSourcesOverrideEarlierOnes(t *testing.T) {
 	}
 }
 
+func TestMissingFileIsNamedOnce(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "missing.toml")
+	_, err := config.Load([]string{"--config", file}, nil)
+	if got := fmt.Sprint(err); strings.Count(got, file) != 1 || !strings.Contains(got, "no such file") {
+		t.Errorf("got %v, want the cause, and the name of the file once", err)
+	}
+}
+
 func TestListsAreReplacedNotExtended(t *testing.T) {
 	t.Parallel()
 	file := writeFile(t, "gopush.toml", `public = ["127.0.0.1:1", "127.0.0.1:2"]

@@ -166,6 +166,8 @@ func TestDoubtfulNamespacesCauseWarnings(t *testing.T) {
 		`{"prefix":"a","recovery":"cache","expire":"0s"}`:                                "only pushes with their own expire are stored",
 		`{"prefix":"a","join_leave":"all"}`:                                              "no effect without presence",
 		`[{"prefix":"a","recovery":"cache"},{"prefix":"ab","expire":"0s"}]`:              "only pushes with their own expire are stored",
+		`[{"prefix":"a","expire":"0s"},{"prefix":"ab","recovery":"cache"}]`:              "only pushes with their own expire are stored",
+		`{"prefix":"a","require_owner":true,"subscribe_markers":"$"}`:                    "refuses all keys but personal ones",
 		`{"prefix":"a","inbox":true,"wake_after":"1m","expire":"0s"}`:                    "messages expire before wake_after",
 		`[{"prefix":"a","inbox":true,"wake_after":"1m"},{"prefix":"ab","expire":"30s"}]`: "messages expire before wake_after",
 	} {
@@ -180,6 +182,10 @@ func TestEffectiveNamespacesCauseNoWarning(t *testing.T) {
 	t.Parallel()
 	for _, flags := range []string{
 		`--namespace={"prefix":"a","join_leave":"all","presence":"everybody"}`,
+		`--namespace={"prefix":"a","join_leave":"off"}`,
+		`--namespace={"prefix":"a","key_events":true} --events`,
+		`--namespace={"prefix":"a","require_owner":true}`,
+		`--namespace={"prefix":"a","require_owner":true,"subscribe_markers":"$#"} --rules-ignore-markers`,
 		`--namespace={"prefix":"a","wake_after":"1s"} --webpush.contact=mailto:a@example.com`,
 		`--namespace={"prefix":"a:","require_owner":true,"personal":true} --rules-ignore-markers`,
 		`--namespace={"prefix":"a#","require_owner":true,"inbox":true} --rules-ignore-markers`,
@@ -187,6 +193,16 @@ func TestEffectiveNamespacesCauseNoWarning(t *testing.T) {
 		c, err := config.Load(append(strings.Fields(flags), "--jwt.hmac-secret=0123456789abcdef"), nil)
 		if got := c.Warnings(); err != nil || len(got) > 0 {
 			t.Errorf("%s gives %v and the warnings %v, want none", flags, err, got)
+		}
+	}
+}
+
+func TestClientsCanBeUsersWithoutAKeyForJWTs(t *testing.T) {
+	t.Parallel()
+	for _, flag := range []string{"--auth=token", "--hooks.connect=http://127.0.0.1:3000"} {
+		c := load(t, []string{flag, `--namespace={"prefix":"a","publish":"users"}`})
+		if got := c.Warnings(); len(got) > 0 {
+			t.Errorf("%s gives the warnings %v, want none", flag, got)
 		}
 	}
 }

@@ -99,3 +99,13 @@ func FuzzServiceAccount(f *testing.F) {
 		}
 	})
 }
+
+func TestPhoneAppGivesWakeAfterAnEffect(t *testing.T) {
+	t.Parallel()
+	apple, _ := newPhoneKeys(t)
+	app := fmt.Sprintf(`GOPUSH_PHONE_APP=[{%s,"key":%q}]`, appleApp, apple)
+	c, err := config.Load([]string{`--namespace={"prefix":"a","wake_after":"1s"}`}, []string{app})
+	if got := c.Warnings(); err != nil || len(got) > 0 {
+		t.Errorf("got %v and the warnings %v, want neither", err, got)
+	}
+}

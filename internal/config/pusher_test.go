@@ -48,6 +48,7 @@ func TestPusherMistakesAreExplained(t *testing.T) {
 		pusherTOML + "old_secret = ['an own long secret']":                          "must be text in quotes",
 		pusherTOML + "webhook_events = ''":                                          "must list one or more of",
 		pusherTOML + "webhook_events = 'member_added,joined'":                       "must list one or more of",
+		pusherTOML + "webhook_url = 'https:///events'":                              "must be https://",
 		pusherTOML + "webhook_url = 'https://a b/'":                                 "must be https://",
 		pusherTOML + "webhook_url = 'https://example.com:65536/'":                   "must be https://",
 		pusherTOML + "prefix = '" + strings.Repeat("p", 101) + "'":                  "at most 100 bytes",
@@ -73,6 +74,8 @@ func TestDoubtfulPusherAppsCauseWarnings(t *testing.T) {
 		strings.Replace(pusherTOML, `secret"`, `secret "`, 1): "ends with a space",
 		wakes + "prefix = 'pusher:1:private-'":                "only stored events wake users",
 		wakes + "prefix = 'chat:'":                            "",
+
+		strings.Replace(wakes, "[[namespace]]", "resume = '1h'\n[[namespace]]", 1) + "prefix = 'pusher:1:private-'": "",
 	} {
 		c, err := loadNamespaces(t, file)
 		if found := c.Warnings(); err != nil || (len(found) > 0) != (want != "") || !strings.Contains(found.Error(), want) {

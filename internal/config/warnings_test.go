@@ -102,3 +102,11 @@ func TestReferencesAreQuotedForEachSettingButNotForSecrets(t *testing.T) {
 		t.Errorf("got %v and the warnings %s, want both references and no part of the secret", err, got)
 	}
 }
+
+func TestReferenceCausesOnlyOneWarning(t *testing.T) {
+	t.Parallel()
+	c := load(t, []string{"--node=${STAGE}"})
+	if got := c.Warnings().Error(); strings.Count(got, "nothing has replaced") != 1 {
+		t.Errorf("got the warnings %s, want one about the reference", got)
+	}
+}
