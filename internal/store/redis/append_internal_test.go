@@ -36,6 +36,10 @@ func TestAppendSplitsAKeyAtTheBoundsOfACall(t *testing.T) {
 func TestKeysShareACallOnlyUpToItsBytes(t *testing.T) {
 	t.Parallel()
 	half := part{entries: []int{0}, bytes: maxCallBytes / 2}
+	huge := part{entries: []int{0}, bytes: maxCallBytes + 1}
+	if got := countFittingParts([]part{huge, half}); got != 1 {
+		t.Errorf("a call takes %d parts if the first exceeds its size, want 1", got)
+	}
 	if got := countFittingParts([]part{half, half, half}); got != 2 {
 		t.Errorf("a call takes %d parts of half its size, want 2", got)
 	}

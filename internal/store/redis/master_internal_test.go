@@ -10,7 +10,7 @@ func TestWhenAMasterIsExpectedToEvict(t *testing.T) {
 	}{
 		{"a limit", "maxmemory:100\r\nused_memory:10", true, false},
 		{"close to the limit", "maxmemory:100\r\nused_memory:90", true, true},
-		{"no limit", "maxmemory:0", false, false},
+		{"no limit", "maxmemory:0\r\nused_memory:10", false, false},
 		{"no limit, but evictions", "maxmemory:0\r\nevicted_keys:1", true, true},
 	} {
 		m := parseMaster("maxmemory_policy:allkeys-lru\r\n" + row.info)
@@ -19,6 +19,22 @@ func TestWhenAMasterIsExpectedToEvict(t *testing.T) {
 		}
 		if got := m.isNearlyFull(); got != row.isNearlyFull {
 			t.Errorf("%s: isNearlyFull() = %t, want %t", row.name, got, row.isNearlyFull)
+		}
+	}
+}
+
+func TestScriptsLearnWhetherAMasterEvicts(t *testing.T) {
+	t.Parallel()
+	for info, want := range map[string]string{
+		"maxmemory_policy:noeviction\r\nused_memory:90":  "run=0-",
+		"maxmemory_policy:allkeys-lru\r\nused_memory:10": "run=0+",
+		"maxmemory_policy:allkeys-lru\r\nused_memory:90": "run=0!",
+		// These hosts hide their policy.
+		"used_memory:90": "run=0-",
+		"evicted_keys:3": "run=3!",
+	} {
+		if got := parseMaster("run_id:run\r\nmaxmemory:100\r\n" + info).String(); got != want {
+			t.Errorf("%q: String() = %q, want %q", info, got, want)
 		}
 	}
 }

@@ -24,3 +24,13 @@ func TestTermKeepsTheLaterLoss(t *testing.T) {
 		}
 	}
 }
+
+func TestNewPromotionMakesAServerUnknown(t *testing.T) {
+	t.Parallel()
+	known := serverIDs{"run/first"}
+	for promotion, want := range map[string]bool{"first": true, "second": false, "": true} {
+		if got := known.has(&masterState{runID: "run", promotion: promotion}); got != want {
+			t.Errorf("with the promotion %q, has() = %t, want %t", promotion, got, want)
+		}
+	}
+}

@@ -86,6 +86,16 @@ func TestUnexpectedRepliesAreErrors(t *testing.T) {
 	}
 }
 
+func TestEachKeyGetsItsOwnReply(t *testing.T) {
+	t.Parallel()
+	replies := appendKeyReplies(nil, &scriptCall{script: appendScript}, reply{Value: replyOf(t, array{7, 8})}, 2)
+	for i, want := range []int64{7, 8} {
+		if got, err := replies[i].Value.AsInt64(); got != want || err != nil || replies[i].Err != nil {
+			t.Errorf("reply %d is %v, want %d", i, replies[i], want)
+		}
+	}
+}
+
 func TestReplyForTooFewKeysLeavesOnlyAWriteInDoubt(t *testing.T) {
 	t.Parallel()
 	for want, sc := range map[error]script{store.ErrUnknown: appendScript, store.ErrUnavailable: backlogScript} {

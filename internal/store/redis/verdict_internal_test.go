@@ -43,6 +43,10 @@ func (c *situation) hasWaited() {
 	c.clues.waits[c.server.id()] = serverWait{2 * confirmationWait, time.Now()}
 }
 
+func (c *situation) hasWaitedHalf() {
+	c.clues.waits[c.server.id()] = serverWait{confirmationWait, time.Now()}
+}
+
 func (c *situation) isInOwnTerm() {
 	c.redis.term.Store(newTermScripts(term{servers: serverIDs{"new/"}}))
 }
@@ -94,6 +98,7 @@ func TestVerdictOnAChangedServer(t *testing.T) {
 		"confirmed only by new nodes":  {is{(*S).hasJustStarted, (*S).isConfirmedByAll}, 0, "", true},
 		"restarted while no node ran":  {is{(*S).hasJustStarted, (*S).hasLog, (*S).hasWaited}, 1, causeUnwatched, false},
 		"restarted with a log":         {is{(*S).hasWaited, (*S).hasLog}, 1, "", false},
+		"a watcher decides first":      {is{(*S).hasWaitedHalf, (*S).hasLog}, 1, "", false},
 		"restarted without a log":      {is{(*S).hasWaited, (*S).waitsForReplicas}, 1, causeSilentNode, false},
 		"promoted, and writes wait":    {is{(*S).isPromoted, (*S).hasWaited, (*S).waitsForReplicas}, 1, "", false},
 		"promoted, and writes do not":  {is{(*S).isPromoted, (*S).hasWaited, (*S).hasLog}, 1, causeSilentNode, false},
