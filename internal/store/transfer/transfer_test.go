@@ -128,6 +128,7 @@ func TestCopyFailsIfAStoreChangesMeanwhile(t *testing.T) {
 		{"another copy has begun", func(_, to *fakeStore) { to.status.Mark.Version++ }, "another gopush copy-store"},
 		{"a node has started without the mark", func(_, to *fakeStore) { to.status.Mark, to.status.Nodes = nil, []string{"n1"} }, "in use by n1"},
 		{"a message is lost", func(_, to *fakeStore) { to.parts[0] = keyWith("k", 1, 1) }, "it has 1 messages instead of 2"},
+		{"the record of a key differs", func(_, to *fakeStore) { to.parts[0].Info.Added++ }, "in the contents of its keys"},
 		{"the messages differ", func(_, to *fakeStore) { to.parts[0] = keyWith("k", 2, 5) }, "in the contents of its messages"},
 	} {
 		from, to := newStores()
@@ -155,6 +156,17 @@ func TestCopyReplacesAnInterruptedOneUnderANewMark(t *testing.T) {
 	}
 	if len(to.parts) != 1 || to.parts[0].Key != "k" {
 		t.Errorf("the target has %+v, want only the key k", to.parts)
+	}
+}
+
+func TestRepeatedCopyConfirmsTheFirstOne(t *testing.T) {
+	t.Parallel()
+	from, to := newStores()
+	_, err := transfer.Copy(t.Context(), from, to, transfer.Config{})
+	check(t, err)
+
+	if result, err := transfer.Copy(t.Context(), from, to, transfer.Config{}); err != nil || !result.WasComplete {
+		t.Errorf("Copy() = %+v, %v, want a copy that was complete", result, err)
 	}
 }
 
@@ -191,6 +203,9 @@ func TestCopyCountsEachKeyOverItsLimitOnce(t *testing.T) {
 
 	result, err := transfer.Copy(t.Context(), from, to, transfer.Config{Limit: func(key string) int { return limits[key] }})
 	check(t, err)
+	if got := result.Counts[transfer.Keys]; got != 5 {
+		t.Errorf("the result counts %d keys, want 5", got)
+	}
 	if result.OverLimit != 2 {
 		t.Errorf("OverLimit = %d, want 2", result.OverLimit)
 	}
