@@ -65,6 +65,7 @@ func TestKeySetIsFetchedAgainAndItsChangesAreLogged(t *testing.T) {
 		var log strings.Builder
 		cfg.Log, cfg.JWKSMaxAge = slog.New(slog.NewTextHandler(&log, nil)), 3*time.Minute
 		j, first, empty := newJWT(t, cfg), p.body, `{"keys":[]}`
+		next := newKey()
 		wantError(t, "before the first fetch", j.KeySetProblem(), nil)
 		expect(t, "Enabled", j.Enabled(), true)
 
@@ -81,7 +82,8 @@ func TestKeySetIsFetchedAgainAndItsChangesAreLogged(t *testing.T) {
 			{"broken", time.Minute, 6, 1, false},
 			{"broken", 2 * time.Minute, 12, 0, true},
 			{first, time.Minute, 1, 1, false},
-			{jwksOf(map[string]any{"1": newKey()}), time.Minute, 1, 1, false},
+			{jwksOf(map[string]any{"1": next}), time.Minute, 1, 1, false},
+			{jwksOf(map[string]any{"2": next}), time.Minute, 1, 1, false},
 		} {
 			log.Reset()
 			p.publish(http.StatusOK, step.body)
@@ -95,6 +97,19 @@ func TestKeySetIsFetchedAgainAndItsChangesAreLogged(t *testing.T) {
 			expect(t, fmt.Sprint("the log lines of step ", i), strings.Count(log.String(), "\n"), step.logLines)
 			expect(t, fmt.Sprint("the keys are too old after step ", i), isTooOld, step.isTooOld)
 		}
+
+		time.Sleep(2 * cfg.JWKSMaxAge)
+		wantError(t, "old keys without a failed fetch", j.KeySetProblem(), nil)
+	})
+}
+
+func TestUnknownKeyDoesNotRepeatTheFirstFetch(t *testing.T) {
+	withProvider(t, func(t *testing.T, p *provider, cfg auth.JWTConfig) {
+		token := sign(t, "EdDSA", newKey(), "unknown", `{"channel":"k"}`)
+
+		_, err := newJWT(t, cfg).Admit(t.Context(), "k", token)
+		wantRefused(t, "an unknown key", token, err)
+		expect(t, "the fetches", p.fetches.Load(), 1)
 	})
 }
 
