@@ -148,11 +148,25 @@ func TestPushBytes(t *testing.T) {
 	n := &fakeNode{t: t}
 	server := httptest.NewServer(n)
 	defer server.Close()
-	lines := newTestLinePusher(t, server.URL, io.Discard)
+	var warnings bytes.Buffer
+	lines := newTestLinePusher(t, server.URL, &warnings)
 	lines.cmd.Bytes = true
-	const in = "\ufeffa|\xff\xfe\x00"
+	const in = "\ufeffa|\xff\xfe\x00|{\"a\":"
 	if err := lines.push(t.Context(), strings.NewReader(strings.ReplaceAll(in, "|", "\n"))); err != nil || strings.Join(n.accepted, "|") != in {
 		t.Errorf("with --bytes the node accepted %q, %v, want %q", n.accepted, err, in)
+	}
+	if warnings.Len() > 0 {
+		t.Errorf("with --bytes the warnings are %q, want none", &warnings)
+	}
+}
+
+func TestOnlyTheFirstLineBeginsAJSONDocument(t *testing.T) {
+	t.Parallel()
+	var warnings bytes.Buffer
+	lines := linePusher{cmd: new(pushCmd), warnings: &warnings}
+	lines.warnOfInvalidJSON(lineBatch{{number: 7, text: []byte("{")}})
+	if strings.Contains(warnings.String(), "the first one") {
+		t.Errorf("the warning for line 7 is %q", &warnings)
 	}
 }
 
@@ -211,6 +225,14 @@ func TestPushSendsZeroTimesAndReportsDuplicate(t *testing.T) {
 	t.Parallel()
 	node := cannedNode{"POST /v1/push/k?expire=0&wake_after=0": `{"id":"1-0","stored":true,"duplicate":true}`}
 	node.expect(t, "push k hello --expire 0 --wake-after 0", "1-0 stored before, sent to 0 subscribers\n")
+}
+
+func TestPushSaysWhetherTheMessageIsStored(t *testing.T) {
+	t.Parallel()
+	for stored, want := range map[string]string{"true": "stored", "false": "not stored"} {
+		node := cannedNode{"POST /v1/push/k": `{"id":"1-0","stored":` + stored + `}`}
+		node.expect(t, "push k hello", "1-0 "+want+", sent to 0 subscribers\n")
+	}
 }
 
 // fixedResponse is an http.RoundTripper that responds to every request with the same body.

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/config"
 	"gopush/internal/testkit/server"
 )
 
@@ -153,5 +154,14 @@ func TestServeReportsAddressInUseAndExitsWithOne(t *testing.T) {
 	exit, ok := errors.AsType[*exec.ExitError](err)
 	if !ok || exit.ExitCode() != exitFailure || !strings.Contains(string(output), taken.Addr().String()) {
 		t.Errorf("serve on an address in use: %v\n%s\nwant exit code 1 and the address named", err, output)
+	}
+}
+
+func TestWarningIsLoggedWithItsValueIfItHasOne(t *testing.T) {
+	t.Parallel()
+	var log strings.Builder
+	logWarnings(config.Mistakes{{Setting: "auth", Value: "none"}, {Setting: "api_keys"}}, newLogger(&log, "text", nil))
+	if got := log.String(); !strings.Contains(got, "setting=auth value=none\n") || !strings.Contains(got, "setting=api_keys\n") {
+		t.Errorf("the log is %q, want a value only for auth", got)
 	}
 }

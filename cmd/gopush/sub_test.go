@@ -102,18 +102,31 @@ func TestSubProbesThePathOfItsFirstRequest(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	defer server.Close()
 	for _, tt := range []struct {
-		device string
-		cause  error
-		want   string
+		after, device string
+		cause         error
+		want          string
 	}{
-		{"", io.EOF, "does not pass /sub on"},
-		{"laptop", io.EOF, "does not pass /1/time/get on"},
-		{"", client.ErrLater, "<nil>"},
+		{"0", "", io.EOF, "does not pass /sub on"},
+		{"", "", io.EOF, "does not pass /1/time/get on"},
+		{"0", "laptop", io.EOF, "does not pass /1/time/get on"},
+		{"0", "", client.ErrLater, "<nil>"},
+		{"0", "", &net.OpError{Op: "dial", Err: io.EOF}, "<nil>"},
 	} {
-		sub := subCmd{Addr: server.Listener.Addr().String(), After: "0", Device: tt.device}
+		sub := subCmd{Addr: server.Listener.Addr().String(), After: tt.after, Device: tt.device}
 		if got := fmt.Sprint(sub.diagnoseAddress(t.Context(), tt.cause, nil)); !strings.Contains(got, tt.want) {
-			t.Errorf("with the device %q and after %v, the diagnosis is %s, want %s", tt.device, tt.cause, got, tt.want)
+			t.Errorf("with --after=%q, --device=%q and the error %v, the diagnosis is %s, want %s", tt.after, tt.device, tt.cause, got, tt.want)
 		}
+	}
+}
+
+func TestSubEndsIfTheServerIsNoNode(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	sub := subCmd{Keys: []string{"k"}, Addr: server.Listener.Addr().String(), After: "0"}
+	err := sub.Run(t.Context(), &kong.Kong{Stdout: io.Discard, Stderr: io.Discard}, nil)
+	if want := "does not pass /sub on"; !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("sub = %v, want %q", err, want)
 	}
 }
 

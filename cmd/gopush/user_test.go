@@ -17,6 +17,22 @@ func TestUserStatus(t *testing.T) {
 		node := cannedNode{"GET /v1/users/42": `{"user":"42",` + fields + `}`}
 		node.expect(t, "user status 42", `user "42" is `+want+"\n")
 	}
+
+	const seen = `{"user":"42","last_seen":"2020-01-01T00:00:00Z"}`
+	node := cannedNode{"GET /v1/users/42": seen}
+	node.expect(t, "user status 42 --json", seen+"\n")
+	node.expect(t, "user status 43", "error: unexpected: GET /v1/users/43")
+	var out strings.Builder
+	if err := node.run(t, "user status 42", &out); err != nil || !strings.Contains(out.String(), "offline, last seen ") {
+		t.Errorf("status printed %q, %v; want when the user was last seen", &out, err)
+	}
+}
+
+func TestUserCommandsThatReachAllNodesPrintOneLine(t *testing.T) {
+	t.Parallel()
+	node := cannedNode{"DELETE /v1/users/42/connections": `{"closed":1}`, "DELETE /v1/users/42": `{"closed":1}`}
+	node.expect(t, "user disconnect 42", "closed 1 connection\n")
+	node.expect(t, "user erase 42", `erased user "42", closed 1 connection, deleted 0 positions`+"\n")
 }
 
 func TestEraseWarnsOnlyOfCertainlyUnknownUser(t *testing.T) {

@@ -57,3 +57,20 @@ func TestWhyExplainsUser(t *testing.T) {
 		t.Errorf("why printed %q, %v; want that only a is muted", got, err)
 	}
 }
+
+func TestWhyOfUserPrintsOnlyTheNotesThatApply(t *testing.T) {
+	t.Parallel()
+	for note, report := range map[string]string{
+		"has been banned":        `{"banned":"2020-01-01T00:00:00Z","notifications":[{}]}`,
+		"no messages in inboxes": `{}`,
+		"name a key":             `{"more":true,"notifications":[{}]}`,
+	} {
+		for body, want := range map[string]bool{report: true, `{"notifications":[{}]}`: false} {
+			var out strings.Builder
+			err := cannedNode{"GET /v1/users/42/notifications": body}.run(t, "why --user 42", &out)
+			if err != nil || strings.Contains(out.String(), note) != want {
+				t.Errorf("for %s, why printed %q, %v; want %q: %v", body, &out, err, note, want)
+			}
+		}
+	}
+}
