@@ -1,6 +1,7 @@
 package centrifuge
 
 import (
+	"net/http/httptest"
 	"strconv"
 	"strings"
 	"testing"
@@ -52,6 +53,27 @@ func TestClientGetsPartsAndExpiriesOnlyIfItAsks(t *testing.T) {
 		got := string((&client{format: frameJSON, traits: asked}).Encoding().Append(nil, "k", appended))
 		if strings.Contains(got, `"stream":`) != want.part || strings.Contains(got, `"expires":5000`) != want.expiry {
 			t.Errorf("a client with the traits %b gets %s, want %+v", asked, got, want)
+		}
+	}
+}
+
+func TestLoadedKeysAreKeptOnlyForAnInbox(t *testing.T) {
+	t.Parallel()
+	c := new(client)
+	c.noteLoaded("k")
+	if c.hasLoaded("k") {
+		t.Error("a client without an inbox keeps the key")
+	}
+}
+
+// A browser fails the connection unless the response confirms the subprotocol that it has offered.
+func TestOfferOfProtobufIsConfirmed(t *testing.T) {
+	t.Parallel()
+	for offer, want := range map[string]string{"centrifuge-protobuf": "centrifuge-protobuf", "other": ""} {
+		r := httptest.NewRequest("GET", "/connection/websocket", nil)
+		r.Header.Set("Sec-WebSocket-Protocol", offer)
+		if got := new(Protocol).Subprotocol(r); got != want {
+			t.Errorf("the offer %q is answered with %q, want %q", offer, got, want)
 		}
 	}
 }

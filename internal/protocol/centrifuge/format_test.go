@@ -3,6 +3,7 @@ package centrifuge
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -118,6 +119,15 @@ func TestJoinedFramesHaveNoEmptyLine(t *testing.T) {
 	for frame, want := range map[string]string{"": "", "{}": "{}\n", "{}\n": "{}\n"} {
 		if got := frameJSON.AppendSeparator([]byte(frame)); string(got) != want {
 			t.Errorf("AppendSeparator(%q) = %q, want %q", frame, got, want)
+		}
+	}
+}
+
+func TestOnlyWebSocketsWaitForAPongAfterASubscription(t *testing.T) {
+	t.Parallel()
+	for f, want := range map[format]time.Duration{frameJSON: delayWithoutPong, frameProtobuf: delayWithoutPong, lineProtobuf: delayAfterPong} {
+		if got := f.delay(); got != want {
+			t.Errorf("format %d holds messages back for up to %v, want %v", f, got, want)
 		}
 	}
 }
