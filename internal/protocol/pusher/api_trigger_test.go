@@ -40,6 +40,7 @@ func TestInvalidTriggersAreRefusedWithTheirCause(t *testing.T) {
 		{one, `{"name":"e","data":"1"}`, "give channel"},
 		{one, `{"name":"e","data":{}}`, "data must not be a JSON object"},
 		{one, `{"name":"e","data":"1","channel":"a","info":"users"}`, `info has the attribute "users"`},
+		{one, `{"name":"e","channel":"a","info":"user_count"}`, "data is missing"},
 		{one, `[]`, "the body must be a JSON object"},
 		{batch, `{}`, "give batch"},
 		{batch, `{"batch":[{}` + strings.Repeat(",{}", web.MaxBatchItems) + `]}`, "give batch"},

@@ -155,6 +155,16 @@ func TestWebhookGetsOnlySelectedEvents(t *testing.T) {
 	})
 }
 
+func TestNewEventWakesItsSender(t *testing.T) {
+	withWebhooks(t, func(r *webhookRig, app *App) {
+		signal := r.queue.signal(webhookSet(app.ID))
+		r.say(app, "private-a", "text")
+		if err := r.flush(r.t.Context()); err != nil || len(signal) == 0 {
+			r.t.Errorf("flush() = %v, and the sender has %d signals; want one", err, len(signal))
+		}
+	})
+}
+
 func TestErasureDeletesWaitingClientEvents(t *testing.T) {
 	withWebhooks(t, func(r *webhookRig, app *App) {
 		for _, id := range append(slices.Repeat([]string{"7"}, maxWebhookEvents), "77", "7") {
