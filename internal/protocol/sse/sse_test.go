@@ -144,3 +144,35 @@ func TestEmptyOutputIsNoChunk(t *testing.T) {
 		t.Errorf("got %q, want nothing appended", got)
 	}
 }
+
+func TestLateRefusalIsACompleteResponseWithItsRetryTime(t *testing.T) {
+	t.Parallel()
+	for retry, want := range map[time.Duration]bool{0: false, 1500 * time.Millisecond: true} {
+		st := &stream{isChunked: true}
+		got := string(st.refuse(nil, &gateway.Refusal{Status: http.StatusServiceUnavailable, RetryAfter: retry}))
+		if strings.Contains(got, "Retry-After") != want || want && !strings.Contains(got, "\r\nRetry-After: 2\r\n") {
+			t.Errorf("with the retry time %v, the response is %q", retry, got)
+		}
+		if st.IsTruncated() {
+			t.Error("the response counts as truncated")
+		}
+	}
+}
+
+func TestPostponedDeviceStillResumesFromItsSavedPosition(t *testing.T) {
+	t.Parallel()
+	joins := make([]gateway.Join, 2)
+	joins[0].Device = "phone"
+	joins[1].Device, joins[1].Resume, joins[1].After = "phone", true, 8
+	if got := requestedPositions(joins); got[0] != savedPosition || got[1] != 8 {
+		t.Errorf("the positions are %v, want the saved one and 8", got)
+	}
+}
+
+func TestAccessOfAnAdminIsCheckedBetweenPings(t *testing.T) {
+	t.Parallel()
+	admin := &stream{isAllowed: func() bool { return true }}
+	if got, ping := admin.timerInterval(), new(stream).timerInterval(); got >= ping {
+		t.Errorf("the access is checked every %v, want less than the %v between pings", got, ping)
+	}
+}
