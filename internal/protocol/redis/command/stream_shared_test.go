@@ -159,6 +159,23 @@ func TestBlockedXREADGROUPOfTwoStreamsHasNoSmallRead(t *testing.T) {
 	}
 }
 
+func TestPipelineLosesNoStreamOfXREADGROUP(t *testing.T) {
+	t.Parallel()
+	const line = "XREADGROUP GROUP g c STREAMS k l > >"
+	c := newClientWithGroups(t)
+	c.useSharedStore()
+	var got string
+	if p := c.server.NewPipeline(c.session, nil, args(line), 1); p != nil {
+		got = string(p.Run(t.Context(), nil))
+	}
+	if got == "" {
+		got = c.do(line)
+	}
+	if want := newClientWithGroups(t).do(line); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestFailedReadOfAStreamIsReported(t *testing.T) {
 	t.Parallel()
 	c := newClientWithGroups(t)
