@@ -61,6 +61,9 @@ func TestAcceptingResumesAsSoonAsConnectionsHaveSettled(t *testing.T) {
 	if !e.paused {
 		t.Error("the loop accepts although too many connections wait for their loops")
 	}
+	if l.alarmAt.IsZero() {
+		t.Error("no alarm wakes the loop to accept again")
+	}
 	g.limiter.Assigning.Add(-maxInTransition)
 	e.dispatch(l)
 	if e.paused {

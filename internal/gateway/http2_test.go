@@ -1,12 +1,16 @@
 package gateway
 
 import (
+	"errors"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"gopush/internal/base/fair"
 )
 
 // newPipeStream returns a loop with the given memory limit, and a stream that is not in it yet.
@@ -167,5 +171,30 @@ func TestStreamStopsSendingAfterAnError(t *testing.T) {
 			w.ResponseWriter = httptest.NewRecorder()
 			s.send(t.Context(), w)
 		})
+	}
+}
+
+func TestStreamTakesOutputUntilItsBufferIsFull(t *testing.T) {
+	t.Parallel()
+	s := new(http2Stream)
+	if !s.offer(make([]byte, streamBuffer)) || s.offer([]byte("x")) {
+		t.Errorf("the stream has taken %d bytes, want %d", len(s.buffer), streamBuffer)
+	}
+}
+
+func TestStreamsCountTowardsTheLimitOfTheirAddress(t *testing.T) {
+	t.Parallel()
+	f, s := newPipeStream(t, 0)
+	limits := testLimits()
+	limits.MaxPerAddress = 1
+	f.g.SetLimits(limits)
+	s.isCounted, s.origin.client = true, fair.AddressOf(netip.MustParseAddr("192.0.2.1"))
+	if err := f.ln.adoptStream(s, origin{}, func(*loop, *conn) {}); err != nil {
+		t.Fatal(err)
+	}
+
+	err := f.ln.adoptStream(&http2Stream{httpConn: s.httpConn}, origin{}, func(*loop, *conn) {})
+	if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.why != AddressLimit {
+		t.Errorf("the second stream gets %v, want a refusal for %v", err, AddressLimit)
 	}
 }

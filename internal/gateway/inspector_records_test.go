@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strconv"
 	"sync"
 	"testing"
@@ -91,5 +93,36 @@ func TestRecordOfClientBehindAProxySaysHowLongItHasBeenSilent(t *testing.T) {
 	f.start = f.start.Add(-time.Minute)
 	if got := f.inspector.currentRecord(f.loop, f.session.c, "k"); got.Silent < time.Minute {
 		t.Errorf("the record is %+v, want a silence of a minute", got)
+	}
+}
+
+func TestEndOfAClientWithOnlyAPatternIsRecorded(t *testing.T) {
+	t.Parallel()
+	f := newRecordedClient(t)
+	f.session.Unsubscribe("k", Live)
+	f.join(Join{Key: "news*", Way: Pattern})
+	if got := f.closeForRecord(Kicked, "news"); got.Reason != Kicked.String() {
+		t.Errorf("the record is %+v, want the reason %q", got, Kicked)
+	}
+}
+
+func TestRequestThatReachesNoLoopIsRecordedWithItsProtocol(t *testing.T) {
+	t.Parallel()
+	f := newRecordedClient(t)
+	f.g.protocolName = func(Protocol, bool) string { return "stream" }
+	f.g.RejectSubscribers(new(Rejection))
+	if err := f.ln.Subscribe(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil), plainProtocol{}, nil, []Join{{Key: "news"}}); err == nil {
+		t.Fatal("a draining node accepts a subscriber")
+	}
+	if got := f.closeForRecord(PeerClosed, "news"); got.Reason != Draining.String() || got.Protocol != "stream" {
+		t.Errorf("the record is %+v, want the reason %q and the protocol stream", got, Draining)
+	}
+}
+
+func TestRefusalBecauseOfAnotherKeyDoesNotBlameTheToken(t *testing.T) {
+	t.Parallel()
+	got := refusalOf(&Join{Err: OfOtherKey{message.ErrToken}}, new(records.Connection), TokenRefused)
+	if got.Reason != records.OtherKeyRefused || got.Err != nil {
+		t.Errorf("the refusal is %+v, want the reason %q and no error", got, records.OtherKeyRefused)
 	}
 }

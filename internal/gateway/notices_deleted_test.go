@@ -32,12 +32,16 @@ func TestBlockedReadGetsNoNoticeOfADeletion(t *testing.T) {
 	f, subscriber, _ := newListingLoop(t)
 	reader := f.dialWith(listingProtocol{})
 	f.blockOn(reader, "k")
+	f.joinNow(f.dialWith(plainProtocol{}), Join{}) // This protocol has no such notices.
 
-	ref := subscriber.first.ref
-	f.NotifyDeleted(f.subs.Set(ref).channel, ref, &message.Deletion{Key: "k"}, make(chan int, 1))
+	ref, notified := subscriber.first.ref, make(chan int, 1)
+	f.NotifyDeleted(f.subs.Set(ref).channel, ref, &message.Deletion{Key: "k"}, notified)
 	f.turn()
 	f.want(subscriber, "deleted\n")
 	f.want(reader, "")
+	if got := <-notified; got != 2 {
+		t.Errorf("%d clients count as notified, want the 2 subscribers with lists", got)
+	}
 }
 
 func TestNoticesHaveTwiceTheLimitOfMessages(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"strings"
 	"testing"
+	"time"
 
 	"gopush/internal/wire/ws"
 )
@@ -106,8 +107,11 @@ func TestCloseFrameWithoutACodeGetsTheNormalCode(t *testing.T) {
 	f.want(c, "\x88\x02\x03\xe8")
 }
 
-func TestCloseFrameOfADrainHasARetryTimeEvenIfItIsZero(t *testing.T) {
+func TestCloseFrameHasTheRetryTime(t *testing.T) {
 	t.Parallel()
+	if got, want := closeReason(Busy, time.Second, ""), "busy, retry-after-ms=1000"; got != want {
+		t.Errorf("the text is %q, want %q", got, want)
+	}
 	if got, want := closeReason(Draining, 0, ""), "draining, retry-after-ms=0"; got != want {
 		t.Errorf("the text is %q, want %q", got, want)
 	}
@@ -123,4 +127,13 @@ func TestControlFramesWaitWhenATurnHasDoneItsWork(t *testing.T) {
 	f.want(c, "")
 	f.turn()
 	f.want(c, "\x8a\x00")
+}
+
+func TestCloseFrameWaitsForTheAnswerToAnEarlierRequest(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.dialSpeaking(lineProtocol{}, isWebSocket)
+	f.sendRaw(c, textFrame("w<1>\n")+string(clientFrame(ws.Close, true, nil)))
+	f.runJobs()
+	f.want(c, "\x81\x03<1>\x88\x02\x03\xe8")
 }

@@ -69,6 +69,21 @@ func TestRequestBeyondTheLimitOfItsAddressCannotSubscribe(t *testing.T) {
 		t.Fatalf("the first connection is refused: %v", err)
 	}
 	subscribe("the second connection", r)
+	if got := ln.g.Stats.Closed[AddressLimit].Load(); got != 2 {
+		t.Errorf("%d refusals are counted, want 2", got)
+	}
+}
+
+func TestRefusedRequestDoesNotCountTowardsTheLimitOfItsAddress(t *testing.T) {
+	t.Parallel()
+	ln, r := newProxiedRequest()
+	ln.g.RejectSubscribers(new(Rejection))
+	for attempt := range 2 {
+		err := ln.Subscribe(httptest.NewRecorder(), r, plainProtocol{}, nil, nil)
+		if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.why != Draining {
+			t.Errorf("attempt %d: Subscribe = %v, want a refusal for %v", attempt, err, Draining)
+		}
+	}
 }
 
 func TestFeedReachesOnlyTheSendersConnection(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
 
 // reservedOrigin returns the origin of a connection in the reserve that has sent no API key.
@@ -67,7 +68,7 @@ func TestOnlyPlainConnectionsWithinTheLimitsAreServedInPlace(t *testing.T) {
 	ordinary, encrypted, reserved := f.dial(), f.dial(), f.dial()
 	encrypted.flags |= isEncrypted
 	f.peers.SetUnproven(f.loop, reserved, reservedOrigin())
-	for name, c := range map[string]*conn{"ordinary": ordinary, "encrypted": encrypted, "reserved": reserved} {
+	for name, c := range map[string]*conn{"ordinary": ordinary, "encrypted": encrypted, "reserved": reserved, "net engine": {fd: -1}} {
 		r := f.setup.parseInPlace(f.loop, c, []byte("GET /v1/sub HTTP/1.1\r\nHost: node\r\n\r\n"))
 		if got, want := r != nil, c == ordinary; got != want {
 			t.Errorf("%s: the request is served in place: %v, want %v", name, got, want)
@@ -95,9 +96,16 @@ func TestWaitingClientKeepsItsPlaceUntilItLeaves(t *testing.T) {
 
 	f.g.admission.Begin(from)
 	f.closeNow(first, PeerClosed)
+	f.alarmAt = time.Time{}
 	f.setup.AdmitWaiting(f.loop)
-	if got := f.setup.waiting.Len(); got != 1 {
-		t.Errorf("%d clients wait after the first has left, want 1", got)
+	if got := f.setup.waiting.Len(); got != 1 || f.alarmAt.IsZero() {
+		t.Errorf("%d clients wait after the first has left, with an alarm at %v; want 1 and an alarm", got, f.alarmAt)
+	}
+
+	f.g.admission.End(from)
+	f.setup.AdmitWaiting(f.loop)
+	if second.flags&paused != 0 {
+		t.Error("the admitted client is not read")
 	}
 }
 
@@ -153,5 +161,16 @@ func TestHandlerThatAbortsInPlaceIsNotLoggedAsABug(t *testing.T) {
 		if isLogged := log.Len() > 0; isLogged != wantLog {
 			t.Errorf("after a panic with %q, the log is %q; want a line: %t", cause, log.String(), wantLog)
 		}
+	}
+}
+
+func TestWebSocketRemembersThatAProxyHasForwardedIt(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	f.ln.kind = Public
+	c := f.dial()
+	f.sendRaw(c, strings.Replace(string(upgradeRequest("k")), "Host:", "Via: 1.1 proxy\r\nHost:", 1))
+	if !(Session{f.loop, c}).IsForwarded() {
+		t.Error("IsForwarded() = false, want true")
 	}
 }

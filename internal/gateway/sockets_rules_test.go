@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -81,6 +83,7 @@ func TestStalledClientIsClosedOnlyForMemoryThatOthersNeed(t *testing.T) {
 		{name: "a queue, and pushes wait", client: stalledClient, queued: largeQueue, pushesWait: true, want: errFullQueues},
 		{name: "a small queue, and pushes wait", client: stalledClient, queued: largeQueue / 2, pushesWait: true},
 		{name: "a queue, and catch-ups wait", client: stalledClient, queued: largeQueue, catchUpsWait: true},
+		{name: "a small old queue, and catch-ups wait", client: longStalled, queued: largeQueue / 2, catchUpsWait: true},
 		{name: "an old queue, and catch-ups wait", client: longStalled, queued: largeQueue, catchUpsWait: true, want: errFullQueues},
 	} {
 		runWithKernel(t, tt.name, func(t *testing.T, k *fakeKernel) {
@@ -136,11 +139,46 @@ func TestClosingOfStalledClientsIsReportedForTenMinutes(t *testing.T) {
 	}
 }
 
-func TestStalledHTTPConnectionIsCountedWhenItIsClosed(t *testing.T) {
+func TestStalledHTTPConnectionIsCountedAndLoggedWhenItIsClosed(t *testing.T) {
 	t.Parallel()
 	f, s := newPipeStream(t, 0)
-	f.g.sockets.close(busySocket{http: s.httpConn}, errHTTP2Memory)
+	var log strings.Builder
+	f.g.sockets.log = slog.New(slog.NewTextHandler(&log, nil))
+	f.g.sockets.close(busySocket{http: s.httpConn}, errFullSockets)
+	if !strings.Contains(log.String(), "stopped reading") {
+		t.Errorf("the log is %q, want a warning", log.String())
+	}
 	if got := f.g.Stats.Closed[Memory].Load(); got != 1 {
 		t.Errorf("%d connections are counted as closed for memory, want 1", got)
 	}
+}
+
+func TestFullSocketsAreMeasuredAgainOnlyAfterEnoughOutput(t *testing.T) {
+	t.Parallel()
+	const limit = 16 << 20
+	for written, want := range map[int]int{limit / 16: 0, limit/16 + 1: 1} {
+		sb := &socketBudget{isDue: make(chan struct{}, 1)}
+		sb.limit.Store(limit)
+		sb.estimate.Store(limit)
+		sb.measured.Store(limit)
+		sb.Charge(written)
+		if got := len(sb.isDue); got != want {
+			t.Errorf("after %d bytes, %d measurements are due, want %d", written, got, want)
+		}
+	}
+}
+
+func TestShortageEndsWhenNoOutputHasWaitedForAWhile(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var sb socketBudget
+		sb.noteShortage()
+		for _, want := range []bool{true, false} {
+			time.Sleep(shortagePeriod)
+			sb.endShortage(sb.shortAt.Load())
+			if got := sb.IsShort(); got != want {
+				t.Errorf("IsShort() = %t, want %t", got, want)
+			}
+		}
+	})
 }

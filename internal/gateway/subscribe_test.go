@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -151,4 +152,16 @@ func TestSubscriberThatChangesItsKeysIsCountedOnce(t *testing.T) {
 	if got := f.g.Stats.Subscribed.Load(); got != 1 {
 		t.Errorf("%d subscribers are counted, want 1", got)
 	}
+}
+
+func TestRepeatedSubscriptionRepeatsNoMessage(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.dialWith(plainProtocol{})
+	f.joinNow(c, Join{})
+	f.want(c, fmt.Sprintf("M k %d hi\n", f.pushForID()))
+	f.joinNow(c, Join{Resume: true})
+	f.turn()
+	f.runJobs()
+	f.want(c, "")
 }
