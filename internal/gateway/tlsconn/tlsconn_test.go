@@ -157,3 +157,24 @@ func TestDetachedConnectionWritesUnsentBytesFirstAndOnce(t *testing.T) {
 		t.Errorf("the socket got %q, want the unsent bytes only at its start", got)
 	}
 }
+
+func TestHasBufferedReportsWhetherDecryptMayHaveAResult(t *testing.T) {
+	t.Parallel()
+	w, _ := connect(t)
+	buf := make([]byte, MaxPlaintext)
+	want := func(situation string, hasBuffered bool, wantErr error) {
+		t.Helper()
+		w.server.Suspend()
+		got := w.server.HasBuffered()
+		if _, err := w.server.Decrypt(buf); got != hasBuffered || !errors.Is(err, wantErr) {
+			t.Errorf("%s: HasBuffered() = %t and Decrypt fails with %v, want %t and %v", situation, got, err, hasBuffered, wantErr)
+		}
+	}
+
+	w.server.Detach(w, nil)
+	w.server.Attach(&w.in)
+	want("after another owner has read", true, ErrNoInput)
+	want("without input", false, ErrNoInput)
+	w.server.ReceiveEOF()
+	want("after the end of the input", true, io.EOF)
+}
