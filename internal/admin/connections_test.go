@@ -7,13 +7,14 @@ import (
 	"slices"
 	"testing"
 
+	"gopush/internal/gateway"
 	"gopush/internal/peers"
 	"gopush/internal/web"
 )
 
 func TestMalformedConnectionIDIsRefused(t *testing.T) {
 	t.Parallel()
-	for _, id := range []string{"", "5", "-5", "n2-", "n2-0", "n2-5&node=n1"} {
+	for _, id := range []string{"", "5", "-5", "n2-", "n2-0", "n2-toolongforanumber", "n2-5&node=n1"} {
 		if _, err := parseConnectionQuery(httptest.NewRequest(http.MethodGet, "/v1/connections?id="+id, nil)); err == nil {
 			t.Errorf("the id %q is accepted", id)
 		}
@@ -46,5 +47,13 @@ func TestDisconnectIsAuditedWithTheUserAndAllKeys(t *testing.T) {
 		if got, _ := answer.(web.Audited); err != nil || got.User != test.want.User || !slices.Equal(got.Keys, test.want.Keys) {
 			t.Errorf("closing %s is audited as %+v, %v; want the user %q and the keys %q", test.id, got, err, test.want.User, test.want.Keys)
 		}
+	}
+}
+
+func TestFullPageOfConnectionsContinuesAfterItsLastOne(t *testing.T) {
+	t.Parallel()
+	all := []rankedConnection{{gateway.Place{Number: 2}, Connection{Node: "n1"}}, {gateway.Place{Number: 3}, Connection{Node: "n1"}}}
+	if page := newConnectionPage(all, 1); len(page.Connections) != 1 || page.Next != "0:n1-2" {
+		t.Errorf("the page is %+v, want one connection and the cursor 0:n1-2", page)
 	}
 }

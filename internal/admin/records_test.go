@@ -86,6 +86,7 @@ func TestConnectionsThatCannotBeOpenAreNotSearched(t *testing.T) {
 		{Connection: 1, Refused: 1},
 		{Connection: 1, IsKeyUncertain: true},
 		{Connection: 1, Ended: time.Now()},
+		{Connection: 1, Ended: time.Now(), User: "ada"},
 		{Connection: 1, KilledBefore: time.Now()},
 	} {
 		open := openConnections{find: func(context.Context, gateway.Search) ([]gateway.Connection, error) {

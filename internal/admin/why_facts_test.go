@@ -42,11 +42,13 @@ func TestNearestAuditEntryExplainsADisconnect(t *testing.T) {
 		{"", "kicked", "disconnect a client", records.AdminClose{By: "near"}},
 		{"ada", records.Disconnected, "disconnect a user", records.AdminClose{By: "near"}},
 		{"ada", records.Disconnected, "erase a user", records.AdminClose{By: "near", IsRevoked: true}},
+		{"", "kicked", "revoke tokens", records.AdminClose{By: "near", IsRevoked: true}},
+		{"ada", records.Disconnected, "revoke a user's tokens", records.AdminClose{By: "near", IsRevoked: true}},
 		{"ada", "peer_closed", "disconnect a user", records.AdminClose{}},
 		{"", records.Disconnected, "disconnect clients", records.AdminClose{}},
 	} {
 		e := newExplainer(
-			[]records.Record{{User: test.user, Reason: test.reason, Ended: end}, {User: "ben", Reason: records.Disconnected}},
+			[]records.Record{{User: test.user, Reason: test.reason, Ended: end}, {User: "ben", Reason: records.Disconnected}, {Reason: "kicked"}},
 			auditlog.Entry{Time: end, By: "near", Action: test.action, User: test.user},
 			auditlog.Entry{Time: end.Add(-time.Second), By: "far", Action: test.action, User: test.user},
 		)
