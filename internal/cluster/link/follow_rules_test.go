@@ -211,3 +211,38 @@ func TestClosingFullJobQueueReleasesReaders(t *testing.T) {
 		}
 	})
 }
+
+// The peer follows the key again after the notice, which is of no use while the queue is full.
+func TestDropNoticeWaitsForRoomInTheQueue(t *testing.T) {
+	t.Parallel()
+	a := newFollowing().link
+	a.queueDropNotice(followTarget{name: "k"})
+	for _, queued := range []int{a.links.cfg.MaxQueueBytes / 2, 0} {
+		a.queue.size = queued
+		a.sendDropNotices()
+		if isWaiting := a.droppedFollows != nil; isWaiting != (queued > 0) {
+			t.Errorf("with %d queued bytes, the notice waits: %t", queued, isWaiting)
+		}
+	}
+}
+
+func TestReaderContinuesWhenJobQueueHasSpaceAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		jobs := &newFollowing().jobs
+		defer jobs.close()
+		jobs.queue = make([]uint32, maxJobs+1)
+		continued := make(chan bool, 1)
+		go func() {
+			jobs.waitForSpace()
+			continued <- true
+		}()
+		synctest.Wait()
+
+		jobs.take()
+		synctest.Wait()
+		if len(continued) == 0 {
+			t.Error("the reader still waits")
+		}
+	})
+}

@@ -64,3 +64,32 @@ func TestOnlyALaterLinkOfTheSameNodeExcusesARefusal(t *testing.T) {
 		}
 	}
 }
+
+func TestAnotherDifferenceInSettingsIsLoggedAgain(t *testing.T) {
+	t.Parallel()
+	log := refusalLog{logged: map[refusedPeer]time.Time{}}
+	for _, step := range []struct {
+		text string
+		want bool
+	}{{"auth differs", true}, {"auth differs" + noKeysSuffix, false}, {"store differs", true}} {
+		peer := newRefusedPeer(new(net.TCPAddr), &wrappedError{step.text, ErrDiffers})
+		if got := log.shouldLog(peer, time.Now()); got != step.want {
+			t.Errorf("the refusal %q is logged: %t, want %t", step.text, got, step.want)
+		}
+	}
+}
+
+func TestKnownUnlistedNodeIsUpdatedAtTheLimit(t *testing.T) {
+	t.Parallel()
+	ls, _ := newIdleLinks("n2")
+	ls.cfg.Beat, ls.cfg.IsListed = time.Hour, func(string) bool { return false }
+	ls.unlisted.nodes = map[string]unlistedNode{}
+	for i := range maxRefused + 1 {
+		_ = ls.checkListed(Hello{Name: strconv.Itoa(i)})
+	}
+
+	_ = ls.checkListed(Hello{Name: "0", Joined: true})
+	if got := ls.Unlisted(); len(got) != maxRefused || !got["0"] {
+		t.Errorf("%d nodes are remembered, and node 0 owns keys: %t; want %d and true", len(got), got["0"], maxRefused)
+	}
+}

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"log/slog"
@@ -88,6 +89,103 @@ func TestPeerThatHasLeftCausesAWarningOnlyWithAWrongSecret(t *testing.T) {
 		l.recordDialError(t.Context(), err)
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log has %q, want %s", log.String(), want)
+		}
+	}
+}
+
+func TestOnlyAnAlertOfThePeerMeansThatItDistrustsThisNode(t *testing.T) {
+	t.Parallel()
+	for op, want := range map[string]bool{"remote error": true, "read": false, "write": false} {
+		err := markCertificateError(stableError(&net.OpError{Op: op, Err: net.ErrClosed}))
+		if got := errors.Is(err, errUntrusted); got != want {
+			t.Errorf("%q means distrust: %t, want %t", err, got, want)
+		}
+	}
+}
+
+func TestHandshakesThatEndAtShutdownAreNoFailures(t *testing.T) {
+	t.Parallel()
+	ls, l := newIdleLinks("n2")
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	conn, _ := net.Pipe()
+
+	l.recordDialError(ctx, ctx.Err())
+	ls.rejectPeer(ctx, &input{conn: conn}, ctx.Err())
+	if got := ls.Stats.DialFailed.Load() + ls.Stats.Refused[BadHandshake].Load(); got != 0 {
+		t.Errorf("%d failures are counted, want none", got)
+	}
+}
+
+func TestNumberOfHandshakesIsLimited(t *testing.T) {
+	t.Parallel()
+	ls, _ := newIdleLinks("n2")
+	for range maxHandshakes + 1 {
+		conn, _ := net.Pipe()
+		ls.Accept(conn, nil)
+	}
+	if got := ls.handshakes.Len(); got != maxHandshakes {
+		t.Errorf("%d handshakes are in progress, want %d", got, maxHandshakes)
+	}
+}
+
+func TestLinkMakesItsProcessReachableOnlyWhileItIsUp(t *testing.T) {
+	t.Parallel()
+	ls, l := newIdleLinks("n2")
+	h := Hello{Name: "n2", Instance: "a"}
+	l.setHello(h)
+	if ls.CheckReachable(t.Context(), h, nil) == nil {
+		t.Error("while the link is down, CheckReachable() = nil, want an error")
+	}
+	l.current.Store(newDialledConn(l, nil, "a:1"))
+	if err := ls.CheckReachable(t.Context(), h, nil); err != nil {
+		t.Errorf("while the link is up, CheckReachable() = %v, want nil", err)
+	}
+}
+
+func TestOnlyAnOwnerWithoutLinksSuggestsThatItIsWrong(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct{ isJoined, isLinked, want bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
+		var log strings.Builder
+		ls, l := newIdleLinks("n2")
+		ls.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		ls.cfg.Self = func() Hello { return Hello{Joined: row.isJoined} }
+		if row.isLinked {
+			l.current.Store(newDialledConn(l, nil, "a:1"))
+		}
+
+		ls.logRefusal(new(net.TCPAddr), BadSecret, errSecret)
+		if got := strings.Contains(log.String(), "if this node is wrong"); got != row.want {
+			t.Errorf("in the case %+v, the log has %q", row, log.String())
+		}
+	}
+}
+
+func TestNewLinkReplacesOnlyTheLinkOfTheSameProcess(t *testing.T) {
+	t.Parallel()
+	for instance, want := range map[string]error{"a": errReplaced, "standby": errPeerClosed} {
+		old := newFollowing().link
+		old.peer = Hello{Name: "n2", Instance: "a"}
+		old.in.conn, _ = net.Pipe()
+		old.links.accepted = map[*acceptedConn]struct{}{old: {}}
+
+		old.links.replaceAccepted(&acceptedConn{peer: Hello{Name: "n2", Instance: instance}})
+		if err := old.setCloseReason(errPeerClosed); !errors.Is(err, want) {
+			t.Errorf("after a link from the process %s, the old one ends with %v, want %v", instance, err, want)
+		}
+	}
+}
+
+func TestEachOfSeveralAcceptedLinksIsFound(t *testing.T) {
+	t.Parallel()
+	names := strings.Fields("a b c d e f g h")
+	ls := &Links{accepted: map[*acceptedConn]struct{}{}}
+	for _, name := range names {
+		ls.replaceAccepted(&acceptedConn{peer: Hello{Name: name}})
+	}
+	for _, name := range names {
+		if !ls.HasLinkFrom(name) {
+			t.Errorf("HasLinkFrom(%s) = false, want true", name)
 		}
 	}
 }

@@ -113,6 +113,9 @@ func TestOnlyTheDescribedProcessIsReachable(t *testing.T) {
 				t.Errorf("CheckReachable(%s) = %s, want %s", instance, got, want)
 			}
 		}
+		if err := one.links.CheckReachable(t.Context(), link.Hello{Name: "n3"}, []string{"n3:1"}); !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Errorf("CheckReachable(n3) = %v, want %v", err, syscall.ECONNREFUSED)
+		}
 	})
 }
 

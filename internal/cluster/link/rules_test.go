@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -95,7 +96,11 @@ func TestReadBufferFitsItsInput(t *testing.T) {
 		want := bytes.Repeat([]byte("x"), row.unparsed)
 		copy(in.buf[in.start:], want)
 
+		before := &in.buf[0]
 		in.growBuffer()
+		if row.size == row.want && &in.buf[0] != before {
+			t.Errorf("%s: the buffer is replaced by one of the same size", row.name)
+		}
 		if len(in.buf) != row.want {
 			t.Errorf("%s: the buffer has %d bytes, want %d", row.name, len(in.buf), row.want)
 		}
@@ -180,6 +185,7 @@ func TestMalformedFramesDoNotReachTheHandler(t *testing.T) {
 	for _, frame := range []string{
 		"message k 1 0 0 0 0", "message k x 0 0 0 0 p", "pmessage * k 1 0 0 0 0", "receipts 0",
 		"followed k", "followed k x", "refused k", "answer 1", "failed 1", `hello {"name":"n2","weight":"x"}`,
+		`hello {"name":"n3"}`,
 	} {
 		if err := newUnconnected(Config{}).handleFrame(bytes.Fields([]byte(frame))); !errors.Is(err, errMalformed) {
 			t.Errorf("handleFrame(%s) = %v, want %v", frame, err, errMalformed)
@@ -314,4 +320,102 @@ func TestEachRequestForAProofGetsItsFullTime(t *testing.T) {
 			t.Errorf("the link is closed %v after the second request, want %v", got, want)
 		}
 	})
+}
+
+func TestDifferentKindsOfStoreAreNamed(t *testing.T) {
+	t.Parallel()
+	err := CompareSettings(Hello{Name: "n1", Postgres: true}, Hello{Name: "n2"})
+	if want := "node n1 has postgres, node n2 has redis"; !strings.Contains(fmt.Sprint(err), want) {
+		t.Errorf("CompareSettings() = %v, want %q", err, want)
+	}
+}
+
+func TestCallQueueFreesItsEntriesOnceMostAreUnused(t *testing.T) {
+	t.Parallel()
+	const calls = 4 * maxUnusedCalls
+	var c callQueue
+	for range calls {
+		c.add(call{done: func([]message.Result) {}})
+	}
+	for _, step := range []struct{ ended, want int }{{calls / 2, calls}, {calls/2 + 1, calls/2 - 1}, {calls, 0}} {
+		for c.first < uint64(step.ended) {
+			c.remove(c.at(c.first))
+		}
+		if got := len(c.list); got != step.want {
+			t.Errorf("after %d calls have ended, the queue has %d entries, want %d", step.ended, got, step.want)
+		}
+	}
+	if got := c.at(0); got != nil {
+		t.Errorf("at(0) = %+v, want nil", got)
+	}
+}
+
+func TestNewCountOverwritesQueuedOne(t *testing.T) {
+	t.Parallel()
+	d := newUnconnected(Config{MaxQueueBytes: 1000})
+	d.sendCount("COUNT", "k", 1)
+	d.sendCount("COUNT", "k", 2)
+	if got, want := string(d.queue.tail.bytes), "*3\r\n$5\r\nCOUNT\r\n$1\r\nk\r\n$10\r\n0000000002\r\n"; got != want {
+		t.Errorf("the queue has %q, want %q", got, want)
+	}
+}
+
+func TestLargePayloadIsQueuedWithoutACopy(t *testing.T) {
+	t.Parallel()
+	q, payload := &newUnconnected(Config{}).queue, make([]byte, largeBytes)
+	q.add([]byte("head"), payload)
+	if !slices.ContainsFunc(q.full, func(c chunk) bool { return &c.bytes[0] == &payload[0] }) {
+		t.Error("the payload was copied")
+	}
+}
+
+// stuckConn returns neither data nor an error.
+type stuckConn struct{ net.Conn }
+
+func (stuckConn) Read([]byte) (int, error)        { return 0, nil }
+func (stuckConn) SetReadDeadline(time.Time) error { return nil }
+
+func TestReadWithoutProgressEndsTheLink(t *testing.T) {
+	t.Parallel()
+	in := input{conn: stuckConn{}}
+	if err := in.fill(); !errors.Is(err, io.ErrNoProgress) {
+		t.Errorf("fill() = %v, want %v", err, io.ErrNoProgress)
+	}
+}
+
+func TestWhichBreakCountsAsTheEndOfAProcess(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name           string
+		err            error
+		isJoined, want bool
+	}{
+		{"it has closed the link", errPeerClosed, true, true},
+		{"it has fallen silent", errSilent, true, false},
+		{"it has left", ErrLeft, false, false},
+		{"it has left and joined again", ErrLeft, true, true},
+	} {
+		l := new(Link)
+		l.setHello(Hello{Instance: "a", Joined: true})
+		l.setHello(Hello{Instance: "a", Joined: row.isJoined})
+		l.recordBreak("a:1", row.err)
+		l.recordDial("a:1", true)
+		if _, got := l.Ended(); got != row.want {
+			t.Errorf("%s, and refuses connections: Ended() = %t, want %t", row.name, got, row.want)
+		}
+	}
+}
+
+func TestFailuresAreCountedByTheirReason(t *testing.T) {
+	t.Parallel()
+	for err, want := range map[error]RefusalReason{errSecret: BadSecret, errVersion: BadVersion, ErrDiffers: SettingsDiffer, errHandshake: BadHandshake} {
+		if got := refusalReason(err); got != want {
+			t.Errorf("refusalReason(%q) = %d, want %d", err, got, want)
+		}
+	}
+	for err, want := range map[error]BreakReason{errMalformed: Malformed, errPeerClosed: Closed} {
+		if got := breakReason(err); got != want {
+			t.Errorf("breakReason(%q) = %d, want %d", err, got, want)
+		}
+	}
 }
