@@ -82,3 +82,15 @@ func TestCheckAddresses(t *testing.T) {
 		})
 	}
 }
+
+// A standby on another machine may advertise the address that moves to it in a failover.
+func TestStandbyMayHaveTheAddressOfItsNode(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		cfg := nodeAt("n1", "10.0.0.1:6970")
+		s.join(t, cfg)
+		cfg.Host = "another machine"
+		if err := s.join(t, cfg).CheckAddresses(); err != nil {
+			t.Errorf("CheckAddresses() = %v, want nil", err)
+		}
+	})
+}

@@ -2,8 +2,12 @@ package instore_test
 
 import (
 	"context"
+	"errors"
+	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/store"
 )
 
 func TestStandbyDoesNotTakeOverAfterOutage(t *testing.T) {
@@ -23,6 +27,10 @@ func TestStandbyDoesNotTakeOverAfterOutage(t *testing.T) {
 		standby.cutOff(false)
 		advance(time.Second)
 		active.cutOff(false)
+		advance(1500 * time.Millisecond)
+		if list, err := standby.ListLeases(t.Context()); len(list.Leases) != 2 {
+			t.Errorf("after the active process is back, ListLeases() = %v, %v, want both leases", list.Leases, err)
+		}
 		advance(2 * timeout)
 		wantServing(false)
 
@@ -108,6 +116,46 @@ func TestJoinAndLeaveDoNotWaitForTheNextRound(t *testing.T) {
 		}
 		if took := time.Since(started); took > 0 {
 			t.Errorf("Join and Leave took %v, although the store answers immediately", took)
+		}
+	})
+}
+
+func TestRefreshDoesNotRenewAFreshLease(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		n := s.join(t, nodeAt("n1", "10.0.0.1:6970"))
+		want := time.Now().Add(timeout)
+		advance(time.Millisecond)
+		n.Refresh()
+		advance(0)
+		n.locked(func() {
+			if got := s.expires[s.list.Leases[0].ID]; !got.Equal(want) {
+				t.Errorf("the lease expires at %v, want %v", got, want)
+			}
+		})
+	})
+}
+
+func TestNodeWithoutLeaseKeepsTheKnownNodesAfterDataLoss(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		s.join(t, nodeAt("n1", "10.0.0.1:6970")).cutOff(true)
+		n := s.start(t, nodeAt("n2", "10.0.0.2:6970"))
+		s.loseData()
+		advance(time.Second)
+		n.locked(func() {
+			if len(n.nodes) != 1 {
+				t.Errorf("the report is %+v, want the node n1", n.nodes)
+			}
+		})
+	})
+}
+
+func TestHealthyReportsTheErrorOfTheStore(t *testing.T) {
+	withFakeStore(t, func(t *testing.T, s *fakeStore) {
+		n := s.start(t, nodeAt("n1", "10.0.0.1:6970"))
+		n.cutOff(true)
+		advance(time.Second)
+		if err := n.Healthy(); !errors.Is(err, store.ErrUnavailable) || strings.Contains(err.Error(), "did not answer within") {
+			t.Errorf("Healthy() = %v, want %v, and no timeout", err, store.ErrUnavailable)
 		}
 	})
 }
