@@ -45,6 +45,7 @@ func TestParseExplainsInvalidSetting(t *testing.T) {
 		{"zookeeper://a:2181,", `server "": must be HOST:PORT`},
 		{"zookeeper://a", `server "a": must be HOST:PORT`},
 		{"zookeeper://a:0", `server "a:0": the port must be a number`},
+		{"zookeeper://a:65536", `server "a:65536": the port must be a number`},
 		{"etcd://a:etcd", `server "a:etcd": the port must be a number`},
 		{"etcd://root:pw@a:2379", "must be HOST:PORT"},
 		{"etcd://root@a:2379", "must be HOST:PORT"},
