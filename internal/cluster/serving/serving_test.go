@@ -536,3 +536,21 @@ func TestSilentPredecessorIsListedOnlyWhileItServes(t *testing.T) {
 		}
 	})
 }
+
+func TestOverlapBeginsAtTheFirstWriteAndLastsWhileWritesContinue(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{t: t, hasNoLinks: true, records: map[string]store.Lease{}, processes: map[string]*process{}}
+		w.start("a", "a")
+		began := time.Now()
+		b := w.start("b", "b")
+		if took := time.Since(began); took > timeout/6 {
+			t.Errorf("the start took %v, although the predecessor writes every %v", took, timeout/8)
+		}
+
+		time.Sleep(timeout)
+		if b.EndOverlap(time.Now()) {
+			t.Error("EndOverlap() = true between two writes of the predecessor, want false")
+		}
+	})
+}

@@ -64,3 +64,13 @@ func TestWaitForNoticeEndsWithItsContextOrAfterOneLease(t *testing.T) {
 		})
 	}
 }
+
+func TestPredecessorThatEndsItsRecordBeginsNoOverlap(t *testing.T) {
+	t.Parallel()
+	l := New(Config{})
+	l.search.first = map[string]record{"a": {Counter: 1}}
+	l.noteRunning(map[string]record{"a": {Counter: 2, Ended: true}})
+	if l.IsOverlapping() {
+		t.Error("IsOverlapping() = true, want false")
+	}
+}
