@@ -249,11 +249,14 @@ func TestBadKeysAreNotSent(t *testing.T) {
 }
 
 // Without an ID, the node would remove all phones of the user.
-func TestEmptyPhoneIDIsNotSent(t *testing.T) {
+func TestEmptyUserOrPhoneIDIsNotSent(t *testing.T) {
 	t.Parallel()
 	p := newSimulatedPublisher(func(http.ResponseWriter, *http.Request) { t.Error("a call was made") })
 	if _, err := p.RemovePhone(t.Context(), "ada", ""); err == nil {
 		t.Error("RemovePhone has accepted an empty ID")
+	}
+	if _, err := p.RemovePhone(t.Context(), "", "id"); err == nil {
+		t.Error("RemovePhone has accepted an empty user")
 	}
 }
 

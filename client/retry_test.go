@@ -362,3 +362,20 @@ func TestPushOfBatchKeepsItsUnknownOutcome(t *testing.T) {
 		}
 	}
 }
+
+func TestBatchRetriesNeitherRefusedNorUnstoredPushes(t *testing.T) {
+	t.Parallel()
+	b := newFakeServer(t, func(n int, w http.ResponseWriter, _ *http.Request) {
+		results := receiptJSON
+		if n == 0 {
+			results = `{"error":{"code":"unavailable"}},{"error":{"code":"too_large"}},{"error":{"code":"unknown"}}`
+		}
+		fmt.Fprintf(w, `{"results":[%s]}`, results)
+	})
+	p, _ := newRetryingPublisher(t, client.PublisherConfig{Addr: b.URL})
+
+	_, err := p.PushAll(t.Context(), []client.Push{{Key: "a"}, {Key: "a"}, {Key: "live", Expire: client.LiveOnly}})
+
+	wantError(t, "PushAll", err, client.ErrTooLarge)
+	equal(t, "the pushes in the retry", strings.Count(b.requests()[1], `"key"`), 1)
+}

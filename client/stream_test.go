@@ -184,8 +184,11 @@ func TestSilentWriterWatchesItsStream(t *testing.T) {
 		http.StatusForbidden:    {1, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			var questions atomic.Int32
+			var questions, stops atomic.Int32
 			p := newSimulatedPublisher(func(w http.ResponseWriter, r *http.Request) {
+				if r.Header.Get("Stream-Stop") != "" {
+					stops.Add(1)
+				}
 				if r.Method == http.MethodHead {
 					questions.Add(1)
 					w.WriteHeader(status)
@@ -197,6 +200,7 @@ func TestSilentWriterWatchesItsStream(t *testing.T) {
 			time.Sleep(3500 * time.Millisecond)
 
 			equal(t, "questions with the response "+http.StatusText(status), questions.Load(), want.questions)
+			equal(t, "stops after "+http.StatusText(status), stops.Load(), 0)
 			wantError(t, "the writer after "+http.StatusText(status), context.Cause(w.Context()), want.cause)
 		})
 	}
