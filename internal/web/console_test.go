@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"gopush/internal/access/auditlog"
 	"gopush/internal/web"
 )
 
@@ -115,5 +116,18 @@ func TestPushIsAuditedOnlyIfItComesFromTheConsole(t *testing.T) {
 		if log := n.log.String(); strings.Contains(log, "push a message") != want {
 			t.Errorf("after a push with %s, the log is %q; want an entry: %v", header, log, want)
 		}
+	}
+}
+
+func TestRepeatedPushIsAuditedOnceWithTheNameOfItsAPIKey(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode().withAPIKey()
+	var authors []string
+	n.RecordAction = func(a auditlog.Action) { authors = append(authors, a.By) }
+	for range 2 {
+		doRequest(loopback.admin(n.Config), "POST", "/v1/push/k", "1", "Gopush-Console: 1", "X-API-Key: s3cret", "Idempotency-Key: a")
+	}
+	if len(authors) != 1 || authors[0] != "shop" {
+		t.Errorf("the audit log has entries by %q, want one by shop", authors)
 	}
 }

@@ -71,6 +71,13 @@ func TestPreflightOfStreamRefusesOtherPage(t *testing.T) {
 	n := newFakeNode()
 	n.settings.Pages = trust.OriginPolicy{Allowed: []string{"https://shop.example"}}
 	n.Streams = []web.Route{{Pattern: "GET /events", Serve: func(http.ResponseWriter, *http.Request) error { return nil }}}
+	refusals := 0
+	n.OnOriginRefused = func(*http.Request) { refusals++ }
+
 	w := doRequest(web.Public(n.Config), "OPTIONS", "/events", "", "Origin: https://office.example")
+
 	wantError(t, w, "OPTIONS /events", 403, "origin")
+	if refusals != 1 {
+		t.Errorf("the node has learned of %d refusals, want 1", refusals)
+	}
 }

@@ -38,6 +38,7 @@ func TestStat(t *testing.T) {
 	n.Stats, n.Started = fakeStats{}, now.Add(-time.Minute)
 	h := loopback.ops(n.Config)
 	exact := map[string]string{
+		"message&key=k1": "{\n    \"failed\": 2,\n    \"succeed\": 7,\n    \"total\": 9\n}",
 		"channel":        "{\n    \"access\": 9,\n    \"create\": 5,\n    \"current\": 3,\n    \"delete\": 2\n}",
 		"channel&key=k1": "{\n    \"channel\": {\n        \"conn\": 3\n    }\n}",
 		"message":        "{\n    \"failed\": 2,\n    \"succeed\": 7,\n    \"total\": 9\n}",

@@ -36,6 +36,7 @@ func TestDNSRebinding(t *testing.T) {
 		{"the name of an allowed site", tcp, history, []string{"Host: shop.example:6969"}, false},
 		{"a page that claims a proxy", tcp, "/sub", []string{foreign, "Origin: http://evil.example:6969", proxied}, true},
 		{"a page that the gateway refuses", tcp, "/sub", []string{foreign, "Origin: http://evil.example:6969"}, false},
+		{"a page under an allowed name", tcp, "/sub", []string{"Host: push.example:6969", ownPage}, false},
 		{"a page without a referrer", tcp, "/sub", []string{foreign, ownPage}, true},
 		{"a page with a referrer that is no URL", tcp, "/sub", []string{foreign, ownPage, "Referer: http://%zz"}, true},
 		{"a proxy's page without a referrer", tcp, "/sub", []string{foreign, ownPage, proxied}, false},

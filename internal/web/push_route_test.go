@@ -256,6 +256,8 @@ func TestUnusualPushesFallBackToNetHTTP(t *testing.T) {
 	t.Parallel()
 	for name, request := range map[string]string{
 		"another path":               postRequest("/v1/keys/k/tokens", "{}"),
+		"an edit in a batch":         postRequest("/v1/push", `{"messages":[{"key":"k","payload":1,"edit":"1767225600000-0"}]}`),
+		"a control in replace":       postRequest("/v1/push/k?replace=%01", "x"),
 		"no path":                    postRequest("/", "x"),
 		"a slash in a key":           postRequest("/v1/push/a/b", "x"),
 		"no key":                     postRequest("/v1/push/", "x"),

@@ -124,3 +124,10 @@ func TestRetryTimeOfRefusalIsRoundedUp(t *testing.T) {
 		}
 	}
 }
+
+func TestSignedBodyIsConvertedToUTF8(t *testing.T) {
+	t.Parallel()
+	if text, warning := new(web.SignedRequest).DecodeText([]byte(utf16Quoted)); string(text) != `"é"` || warning != nil {
+		t.Errorf("DecodeText(%q) = %q, %v; want the text in UTF-8", utf16Quoted, text, warning)
+	}
+}
