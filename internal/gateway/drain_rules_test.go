@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,4 +126,26 @@ func TestDrainCountsAClientOnceWhileItAwaitsTheLastPong(t *testing.T) {
 			t.Errorf("the client is counted %d times and isClosing() = %t, want 1 and false", n, c.isClosing())
 		}
 	})
+}
+
+func TestDrainSkipsAClientThatIsAlreadyBeingDisconnected(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.subscribeWith(Join{Encoding: plain{}})
+	c.ensureRequestState().why = Draining // The notice waits for the answer to a request.
+	if f.drain.mustDisconnect(c) {
+		t.Error("mustDisconnect() = true, want false")
+	}
+}
+
+func TestResponsesAskClientsToLeaveWithoutKeepAlive(t *testing.T) {
+	t.Parallel()
+	for isOn, want := range map[bool]string{true: "", false: "close"} {
+		g, w := newIdleGateway(Config{}), httptest.NewRecorder()
+		g.SetKeepAlive(isOn)
+		g.WithKeepAlive(http.NotFoundHandler()).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		if got := w.Header().Get("Connection"); got != want {
+			t.Errorf("after SetKeepAlive(%t), the header Connection is %q, want %q", isOn, got, want)
+		}
+	}
 }

@@ -57,3 +57,28 @@ func TestEncoderKeepsNoLargeScratchBuffer(t *testing.T) {
 		t.Errorf("the encoder keeps %d bytes, want at most %d", n, maxSpareScratch)
 	}
 }
+
+func TestEncoderReportsEachMegabyteOfLargeMessages(t *testing.T) {
+	t.Parallel()
+	l, calls := newFakeLoop(t.Fatalf).loop, 0
+	l.g.cfg.OnLargeMessages = func() { calls++ }
+	m := &message.Message{Payload: make([]byte, largeBytesPerCall/8)}
+	for range 20 {
+		l.encoder.countIfLarge(l, m)
+	}
+	if calls != 2 {
+		t.Errorf("2.5 MiB have caused %d calls, want 2", calls)
+	}
+}
+
+func TestLargeWebSocketMessagesShareOneScratchBuffer(t *testing.T) {
+	t.Parallel()
+	l := newFakeLoop(t.Fatalf).loop
+	v := variant(l.g.encodings.number(Encoding(plain{}))) | variant(isWebSocket)
+	for range 3 {
+		l.encoder.AppendMessage(l, nil, v, new(channel.Channel), &message.Message{Payload: make([]byte, maxSpareScratch)})
+	}
+	if n := len(l.encoder.Spares.list); n != 1 {
+		t.Errorf("three messages have left %d spare buffers, want 1", n)
+	}
+}

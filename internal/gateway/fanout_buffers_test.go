@@ -62,3 +62,16 @@ func TestSpareBuffersAreBounded(t *testing.T) {
 		t.Errorf("Take(16000) has the length %d and the capacity %d", len(b), cap(b))
 	}
 }
+
+func TestQueuedCompressedFrameKeepsNoLargeBuffer(t *testing.T) {
+	t.Parallel()
+	const size = 50_000
+	f := newRedisLoop(t)
+	c := f.addViewers(1, Join{Encoding: plain{}})
+	f.engine.full[c.fd] = true
+	f.pushColored(strings.Repeat("x", size), "red", 0)
+	f.turn()
+	if used := f.memory.Ledger.Total(); used == 0 || used > size/10 {
+		t.Errorf("the queue uses %d bytes, want 1 to %d", used, size/10)
+	}
+}

@@ -231,3 +231,15 @@ func TestFramesAreNotCopiedIfNoneAreJoined(t *testing.T) {
 		t.Errorf("AppendJoined() = %q, want nothing", got)
 	}
 }
+
+func TestJoinedWritesCountTowardsThePause(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.addViewers(minJoiningAudience, Join{Encoding: joinable{}})
+	f.pushComments(40)
+	f.drainQueue()
+	f.fanout.Run(f.loop, minJoiningAudience/2)
+	if pause := f.subs.Set(c.first.ref).pauseAfterJoined(maxJoinedPause); pause == 0 {
+		t.Error("no pause follows a pass with joined frames")
+	}
+}

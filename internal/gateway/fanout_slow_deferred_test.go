@@ -592,11 +592,47 @@ func TestPositionStaysBelowASkippedStoredMessage(t *testing.T) {
 	f := newRedisLoop(t)
 	c := f.subscribeWith(Join{Encoding: plain{}})
 	before := c.first.seen
-	messages := []*message.Message{{ID: before + 4, Expires: message.Never}, {ID: before + 8}, {ID: before + 12, Expires: message.Never}}
+	messages := []*message.Message{{ID: before + 4}, {ID: before + 8, Expires: message.Never}, {ID: before + 12}, {ID: before + 16, Expires: message.Never}}
 	q := f.deferPass(c, &fanoutPass{current: messages}, 0)
-	skipOldest(f.loop, c, q)
-	skipOldest(f.loop, c, q)
-	if c.first.seen != before {
-		t.Errorf("the position is %d, want %d", c.first.seen, before)
+	for range 3 {
+		skipOldest(f.loop, c, q)
 	}
+	if want := messages[0].ID; c.first.seen != want {
+		t.Errorf("the position is %d, want %d", c.first.seen, want)
+	}
+}
+
+func TestMessageThatDelaysANewerValueWaitsBriefly(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, c := newBlockedSubscriber(t, namespace.SlowLatest, plain{}, "a", "b")
+		time.Sleep(shortDeferral + 1)
+		if got, want := f.unblock(c), "first b"; got != want {
+			t.Errorf("the client got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestSentStoredMessageDoesNotShortenTheWaitOfLaterOnes(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.subscribeWith(Join{Encoding: plain{}})
+	q := f.deferPass(c, &fanoutPass{current: []*message.Message{{Expires: message.Never}, {}}}, 0)
+	q.pop(f.loop, c)
+	if got := q.fateOfOldest(maxDeferral, false, 1, 1000); got != waits {
+		t.Errorf("fateOfOldest() = %d, want %d", got, waits)
+	}
+}
+
+func TestSlowClientsShareOnePoll(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := newPhone(t, 0, namespace.SlowDrop, false)
+		p.f.subscribeWith(Join{Encoding: linked{}})
+		p.push("k", "comment", 100, 0)
+		time.Sleep(maxDeferredPause)
+		if n := p.f.queue.waiting.Load(); n != 1 {
+			t.Errorf("%d polls are due, want 1", n)
+		}
+	})
 }

@@ -50,17 +50,19 @@ func TestRoomOnALink(t *testing.T) {
 func TestLinkIsPingedOnlyBehindAProxyAndAfterEnoughOutput(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
+		flags    flags
 		hasProxy bool
 		written  uint64
 		want     string
 	}{
-		{true, minPingedBytes, "\x89\x08\x00\x00\x00\x00\x00\x00\x08\x00"},
-		{true, minPingedBytes - 1, ""},
-		{false, minPingedBytes, ""},
+		{isWebSocket, true, minPingedBytes, "\x89\x08\x00\x00\x00\x00\x00\x00\x08\x00"},
+		{isWebSocket, true, minPingedBytes - 1, ""},
+		{isWebSocket, false, minPingedBytes, ""},
+		{0, true, minPingedBytes, ""},
 	} {
 		f := newRedisLoop(t)
 		c, k := f.dialWith(plainProtocol{}), link{written: tt.written}
-		c.flags |= isWebSocket
+		c.flags |= tt.flags
 		f.peers.SetOrigin(c, origin{hasProxyHeader: tt.hasProxy})
 		k.ping(f.loop, c, 0)
 		f.turn()
@@ -99,5 +101,16 @@ func TestLinkBehindAProxyWaitsAWhileForItsFirstPong(t *testing.T) {
 	}
 	if room := f.slow.measureRoom(f.loop, c, firstPongTimeout); room < baseWindow {
 		t.Errorf("after the timeout, there is room for %d bytes, want at least %d", room, baseWindow)
+	}
+}
+
+func TestNewConnectionInheritsNoUsedWindow(t *testing.T) {
+	t.Parallel()
+	var policies slowPolicies
+	old := new(conn)
+	policies.leaveRoom(old, 0)
+	policies.Forget(old)
+	if !policies.takeRoom(&conn{index: old.index}, baseWindow) {
+		t.Error("the next connection with the same index lacks its first window")
 	}
 }

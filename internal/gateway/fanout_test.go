@@ -220,3 +220,43 @@ func TestClientsShareALargeMessageBehindItsPrefixDuringAShortage(t *testing.T) {
 		f.want(c, fmt.Sprintf("P [%d]\nM k %[1]d %s\n", c.first.seen, payload))
 	}
 }
+
+func TestPassesOfOtherKeysWaitWhenTheBudgetIsUsedUp(t *testing.T) {
+	t.Parallel()
+	f := newFakeLoop(t.Fatalf, "a", "b")
+	for key := range f.keys.keys {
+		f.join(key, -1)
+		f.keys.post(key, false)
+	}
+	f.loop.drainQueue()
+	more := f.loop.fanout.Run(f.loop, 1)
+	if n := f.loop.g.Stats.Delivered.Load(); !more || n != 1 {
+		t.Errorf("Run(1) = %t after %d deliveries, want true and 1", more, n)
+	}
+}
+
+func TestLargeMessagesAreNotCombinedIntoOneWrite(t *testing.T) {
+	t.Parallel()
+	f, writes := newRedisLoop(t), 0
+	f.subscribeWith(Join{Encoding: plain{}})
+	f.engine.onWrite = func(int32, []byte) { writes++ }
+	for range 3 {
+		f.pushColored(strings.Repeat("x", maxPassBytes), "red", 0)
+	}
+	f.turn()
+	if writes != 3 {
+		t.Errorf("three messages needed %d writes, want 3", writes)
+	}
+}
+
+func TestEndedConnectionCountsAsNoDelivery(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.subscribeWith(Join{Encoding: plain{}})
+	f.pushColored("a", "red", 0)
+	f.close(c, PeerClosed)
+	f.turn()
+	if n := f.g.Stats.Delivered.Load(); n != 0 {
+		t.Errorf("%d deliveries are counted, want 0", n)
+	}
+}

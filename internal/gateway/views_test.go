@@ -366,3 +366,12 @@ func TestViewWithoutDeltasKeepsNoMissedMessage(t *testing.T) {
 		t.Errorf("the client got %d bytes and uses %d, want a message of %d bytes that is not kept", got, used, size)
 	}
 }
+
+func TestFilterCountsTowardsTheMemoryLimit(t *testing.T) {
+	t.Parallel()
+	f, filter := newRedisLoop(t), colorFilter("red")
+	f.subscribeWith(Join{Encoding: plain{}, Filter: filter})
+	if used, want := f.memory.Ledger.Total(), int64(sizeOfView+filter.Size()); used < want {
+		t.Errorf("the subscriber uses %d bytes, want at least %d", used, want)
+	}
+}
