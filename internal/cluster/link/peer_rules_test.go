@@ -145,7 +145,15 @@ func TestLinkMakesItsProcessReachableOnlyWhileItIsUp(t *testing.T) {
 
 func TestOnlyAnOwnerWithoutLinksSuggestsThatItIsWrong(t *testing.T) {
 	t.Parallel()
-	for _, row := range []struct{ isJoined, isLinked, want bool }{{true, false, true}, {true, true, false}, {false, false, false}} {
+	for _, row := range []struct {
+		reason                   RefusalReason
+		isJoined, isLinked, want bool
+	}{
+		{reason: BadSecret, isJoined: true, want: true},
+		{reason: BadSecret, isJoined: true, isLinked: true},
+		{reason: BadSecret},
+		{reason: BadHandshake, isJoined: true},
+	} {
 		var log strings.Builder
 		ls, l := newIdleLinks("n2")
 		ls.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
@@ -154,7 +162,7 @@ func TestOnlyAnOwnerWithoutLinksSuggestsThatItIsWrong(t *testing.T) {
 			l.current.Store(newDialledConn(l, nil, "a:1"))
 		}
 
-		ls.logRefusal(new(net.TCPAddr), BadSecret, errSecret)
+		ls.logRefusal(new(net.TCPAddr), row.reason, errHandshake)
 		if got := strings.Contains(log.String(), "if this node is wrong"); got != row.want {
 			t.Errorf("in the case %+v, the log has %q", row, log.String())
 		}

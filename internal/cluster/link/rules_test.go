@@ -2,6 +2,7 @@ package link
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -416,6 +417,41 @@ func TestFailuresAreCountedByTheirReason(t *testing.T) {
 	for err, want := range map[error]BreakReason{errMalformed: Malformed, errPeerClosed: Closed} {
 		if got := breakReason(err); got != want {
 			t.Errorf("breakReason(%q) = %d, want %d", err, got, want)
+		}
+	}
+}
+
+func TestSmallChunksShareAWrite(t *testing.T) {
+	t.Parallel()
+	if n, _ := nextWrite([]chunk{{bytes: []byte("a")}, {bytes: []byte("b")}}); n != 2 {
+		t.Errorf("nextWrite() = %d chunks, want 2", n)
+	}
+}
+
+func TestProcessThatHasLeftStillAcceptsPushes(t *testing.T) {
+	t.Parallel()
+	for instance, want := range map[string]bool{"a": true, "successor": false} {
+		l := new(Link)
+		l.setHello(Hello{Instance: "a", Joined: true})
+		if got := l.setHello(Hello{Instance: instance}); got != want {
+			t.Errorf("the process %s owns no keys, and has ever joined: %t, want %t", instance, got, want)
+		}
+	}
+}
+
+func TestLinkToUnregisteredPeerIsClosedOnlyIfItIsSilent(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for isSilent, want := range map[bool]error{true: errSilent, false: errPeerClosed} {
+		d := newUnconnected(Config{})
+		d.in.conn, _ = net.Pipe()
+		d.isSilent.Store(isSilent)
+		d.link.current.Store(d)
+
+		d.link.CloseIfSilent(ctx)
+		if err := d.setCloseReason(errPeerClosed); !errors.Is(err, want) {
+			t.Errorf("the peer is silent: %t; the link ends with %v, want %v", isSilent, err, want)
 		}
 	}
 }
