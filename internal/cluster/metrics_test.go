@@ -23,6 +23,7 @@ func TestLagIsLargestRecentDelay(t *testing.T) {
 		}
 
 		check(0)
+		receive("a", 50*time.Millisecond)
 		receive("a", 100*time.Millisecond)
 		receive("a", 10*time.Millisecond)
 		synctest.Sleep(9 * time.Second)

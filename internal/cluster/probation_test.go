@@ -42,7 +42,7 @@ func TestNodeIsUnstableAfterTwoCloseCrashes(t *testing.T) {
 	}
 }
 
-func TestProbationIsLoggedOnce(t *testing.T) {
+func TestProbationIsLoggedOnceAndEnds(t *testing.T) {
 	t.Parallel()
 	among(t, "owner", func(t *testing.T, s *surroundings) {
 		log := s.captureLog()
@@ -50,6 +50,9 @@ func TestProbationIsLoggedOnce(t *testing.T) {
 		s.isOnProbation(t.Context(), 0)
 		if got := strings.Count(log.String(), "crashed repeatedly"); got != 1 {
 			t.Errorf("the log has %q, want one warning", log)
+		}
+		if s.isOnProbation(t.Context(), probationBeats*s.beat) {
+			t.Error("the node is still on probation after the whole wait")
 		}
 	})
 }

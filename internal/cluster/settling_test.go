@@ -77,3 +77,11 @@ func TestInquiryAboutAnotherRingRefreshesTheRegistry(t *testing.T) {
 		}
 	})
 }
+
+func TestStoredPushDoesNotWaitForSettling(t *testing.T) {
+	t.Parallel()
+	p := newBatch(new(view), "n2", message.Push{Key: "k", Expire: time.Hour})
+	if p.hasMovedUnstored(viewOf(Node{Name: "n3", Weight: 1})) {
+		t.Error("hasMovedUnstored() = true, want false")
+	}
+}

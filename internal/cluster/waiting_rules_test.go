@@ -140,3 +140,17 @@ func TestHubLearnsOfPushesThatMayHaveReachedNoOwner(t *testing.T) {
 		t.Errorf("the hub learns of %q, want %q", got, want)
 	}
 }
+
+func TestReleasedPushesLeaveNoKeysBehind(t *testing.T) {
+	t.Parallel()
+	var w waitingPushes
+	w.add(newBatch(new(view), "n2", message.Push{Key: "a"}, message.Push{Key: "b"}))
+	w.remove([]string{"a"}, 0)
+	if len(w.keys) != 1 {
+		t.Errorf("the keys are %v, want only b", w.keys)
+	}
+	w.remove([]string{"b"}, 0)
+	if w.keys != nil {
+		t.Error("the empty map of keys is kept")
+	}
+}
