@@ -18,7 +18,7 @@ import (
 // connectionRecords collects the connection records of a key from all nodes.
 type connectionRecords struct {
 	self     string // name of this node
-	gateway  *gateway.Gateway
+	search   findFunc
 	store    *records.Store // nil if records_keep = 0
 	question peers.Question[recordQuery, keyRecords]
 
@@ -27,7 +27,7 @@ type connectionRecords struct {
 }
 
 func newConnectionRecords(cfg *Config) *connectionRecords {
-	r := &connectionRecords{self: cfg.Nodes.Self(), gateway: cfg.Gateway, store: cfg.Records, hub: cfg.Hub, lastDelay: cfg.LastDelay}
+	r := &connectionRecords{self: cfg.Nodes.Self(), search: cfg.Gateway.Find, store: cfg.Records, hub: cfg.Hub, lastDelay: cfg.LastDelay}
 	r.question = peers.NewQuestion(cfg.Nodes, "records", r.findLocal)
 	return r
 }
@@ -82,7 +82,7 @@ func newestRecords(all []records.Record, limit int) []records.Record {
 
 // findLocal returns this node's records of a key, completed with the state of its open connections.
 func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]keyRecords, error) {
-	open, err := findOpenConnections(ctx, r.gateway.Find, q)
+	open, err := findOpenConnections(ctx, r.search, q)
 	if err != nil {
 		return nil, err
 	}

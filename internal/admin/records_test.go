@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"sync"
 	"testing"
 	"time"
 
+	"gopush/internal/channel"
 	"gopush/internal/gateway"
 	"gopush/internal/gateway/records"
 	"gopush/internal/message"
+	"gopush/internal/store/memory"
 )
 
 func TestFewRecordsNeedFewOpenConnections(t *testing.T) {
@@ -107,5 +111,38 @@ func TestFailedSearchOfOpenConnectionsIsNotRetried(t *testing.T) {
 	}
 	if _, err := findOpenConnections(t.Context(), find, recordQuery{Limit: 1}); !errors.Is(err, message.ErrUnavailable) || searches != 1 {
 		t.Errorf("got %v after %d searches, want %v after one", err, searches, message.ErrUnavailable)
+	}
+}
+
+func TestOnlyUnfinishedRecordsCountAsOpenInACrowdTooLargeToSearch(t *testing.T) {
+	t.Parallel()
+	messages := memory.New(memory.Config{})
+	defer messages.Close()
+	hub, err := channel.Open(t.Context(), channel.Config{Store: messages, Node: "n1", StoreTimeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := make([]gateway.Connection, gateway.MaxFound)
+	endless := func(_ context.Context, s gateway.Search) ([]gateway.Connection, error) { return page[:s.Limit], nil }
+	r := &connectionRecords{search: endless, hub: hub, store: records.Open(records.Config{Retention: time.Hour, MaxBytes: 1 << 20})}
+	var running sync.WaitGroup
+	running.Go(func() { r.store.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+
+	const ended, unfinished = 1 << 39, 1<<39 + 1
+	r.store.Begin(&records.Connection{ID: ended}, &records.Subscription{Key: "room"})
+	r.store.End(ended, &records.End{Reason: "peer_closed"}, records.Position{Key: "room"})
+	r.store.Begin(&records.Connection{ID: unfinished}, &records.Subscription{Key: "room"})
+
+	answers, err := r.findLocal(t.Context(), recordQuery{Key: "room", Limit: 2})
+	if err != nil {
+		t.Fatal(err)
+	}
+	isOpen := map[uint64]bool{}
+	for _, record := range answers[0].Records {
+		isOpen[record.Connection] = record.Open
+	}
+	if want := map[uint64]bool{ended: false, unfinished: true}; !maps.Equal(isOpen, want) {
+		t.Errorf("the connections that count as open are %v, want %v", isOpen, want)
 	}
 }
