@@ -6,9 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"gopush/internal/cluster"
+	"gopush/internal/cluster/registry"
 )
 
 func TestFirstRegistrationOfANameServes(t *testing.T) {
@@ -33,6 +37,29 @@ func TestTimeoutIsExplained(t *testing.T) {
 	} {
 		if got := s.describeError(failure); !strings.Contains(got.Error(), want) {
 			t.Errorf("describeError(%q) = %q, want %q", failure, got, want)
+		}
+	}
+}
+
+// If a lease ends before its timeout, etcd has probably lost the leases of the other nodes too.
+func TestOnlyEarlyLossOfTheLeaseKeepsMissingNodes(t *testing.T) {
+	t.Parallel()
+	const timeout = time.Hour
+	log := slog.New(slog.DiscardHandler)
+	for age, want := range map[time.Duration]int{timeout / 2: 1, 2 * timeout: 0} {
+		var nodes []cluster.Node
+		s := &session{
+			r:        &Registry{cfg: Config{Log: log}, timeout: registry.NewTimeout(timeout, log)},
+			reporter: &registry.Reporter{GracePeriod: timeout, OnChange: func(n []cluster.Node) { nodes = n }},
+			renewed:  time.Now().Add(-age),
+		}
+		s.reporter.Update(time.Now(), []cluster.Node{{Name: "n2"}})
+
+		s.handleLostLease()
+		s.reporter.Update(time.Now(), nil)
+
+		if len(nodes) != want {
+			t.Errorf("after the loss of a lease that was renewed %v ago, %d nodes are reported, want %d", age, len(nodes), want)
 		}
 	}
 }
