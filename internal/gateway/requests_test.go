@@ -43,6 +43,20 @@ func TestListenerThatClosesItsSideIsClosedAfterItsLastAnswer(t *testing.T) {
 	}
 }
 
+func TestConnectionThatMayBeHandedOverIsReadAfterItsAnswer(t *testing.T) {
+	t.Parallel()
+	f := newRedisLoop(t)
+	c := f.dialSpeaking(lineProtocol{}, mayHandOver)
+	f.sendRaw(c, "w<1>\n")
+	f.runJobs()
+	f.turn()
+
+	f.want(c, "<1>")
+	if c.flags&paused != 0 {
+		t.Error("the connection is paused, so its next request would never be read")
+	}
+}
+
 // congestedKeys has full input queues until somebody waits for room.
 type congestedKeys struct {
 	Keys
