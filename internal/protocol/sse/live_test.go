@@ -1,6 +1,31 @@
 package sse
 
-import "testing"
+import (
+	"strings"
+	"testing"
+
+	"gopush/internal/message"
+)
+
+func TestOnlyMessagesOfBackendsHaveASpread(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name string
+		meta *message.Meta
+		want bool
+	}{
+		{"a backend", nil, true},
+		{"a backend that sets tags", &message.Meta{Tags: map[string]string{"color": "red"}}, true},
+		{"a client", &message.Meta{Sender: &message.Sender{User: "ann"}}, false},
+	} {
+		f := liveFormat{crowd: newCrowd(1)}
+		joinPages(f.crowd, 100, "a")
+		event := string(f.Append(nil, "a", &message.Message{ID: 1, Payload: []byte("{}"), Meta: tt.meta}))
+		if got := strings.Contains(event, `"spread":`); got != tt.want {
+			t.Errorf("the event %q of %s has a spread: %t, want %t", event, tt.name, got, tt.want)
+		}
+	}
+}
 
 func FuzzParseLive(f *testing.F) {
 	f.Add(`{"subscriptions":[{"token":"t","keys":["a","b"],"after":["1-2"]},{"keys":["c"]}],"poll":true}`)
