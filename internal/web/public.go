@@ -125,8 +125,8 @@ func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyD
 	h, err := grant.Use(g, grant.History, func(string) (*history, error) {
 		return readHistory(r.Context(), l.listener, l.identifyCaller(r).address(), g, id, l.oldFormat)
 	})
-	if h == nil || err != nil {
-		return nil, err // Without messages, the response has no data field.
+	if h == nil {
+		return nil, err // If the key has no messages, err is nil and the response has no data field.
 	}
 	if user := g.Credential().User(); user != "" && l.cfg.OnHistoryRead != nil {
 		l.cfg.OnHistoryRead(r, user, key, h.firstID, h.lastID)

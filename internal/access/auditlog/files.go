@@ -88,7 +88,7 @@ func readTail(dir, name string) ([]byte, error) {
 // missing after a power failure. If a rotation is due, it calls inMemory for the entries to keep,
 // newest first.
 func (f *files) write(lines []byte, inMemory func() []Entry) error {
-	if f.dir == "" || len(lines) == 0 {
+	if len(lines) == 0 {
 		return nil
 	}
 	if f.hasPartialLine {
