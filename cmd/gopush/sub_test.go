@@ -96,7 +96,8 @@ func TestSubEndsWithoutErrorWhenInterrupted(t *testing.T) {
 	}
 }
 
-// The server is no node. A client that was only told to come back later has no reason to probe it.
+// The server is not a gopush node. A failed dial or a rejection with a retry time needs no
+// diagnosis, because neither suggests a wrong path.
 func TestSubProbesThePathOfItsFirstRequest(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.NotFoundHandler())

@@ -55,7 +55,7 @@ func TestOnlyMovedKeysWaitForSettling(t *testing.T) {
 	}
 }
 
-// refreshedRegistry is a StoreRegistry that records whether it was told to read the nodes again.
+// refreshedRegistry is a StoreRegistry that records whether Refresh was called.
 type refreshedRegistry struct {
 	StoreRegistry
 	isRefreshed bool

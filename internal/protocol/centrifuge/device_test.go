@@ -47,7 +47,7 @@ func TestOptionsThatAreNotStringsAreLoggedAndNotRefused(t *testing.T) {
 	}
 }
 
-// The client of an automatic receipt gets no counts, so no other field may make a receipt automatic.
+// The reply to an automatic receipt has no counts, so no other field may make a receipt automatic.
 func TestAckIsAutomaticOnlyWithAutoTrue(t *testing.T) {
 	t.Parallel()
 	if r, err := parseAck([]byte(`{"key":"k","auto":true}`), 50); err != nil || !r.isAutomatic {
