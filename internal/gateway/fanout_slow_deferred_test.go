@@ -382,9 +382,13 @@ func TestDeferredMessageHasItsPrefix(t *testing.T) {
 	f := newRedisLoop(t)
 	c := f.subscribeWith(Join{Encoding: positioned{}})
 	m := &message.Message{ID: c.first.seen + message.IDStep, Payload: []byte("hi")}
-	sendOldest(f.loop, c, f.deferPass(c, &fanoutPass{current: []*message.Message{m}}, 0))
+	pass := &fanoutPass{current: []*message.Message{m}}
+	sendNext(f.loop, c, f.deferPass(c, pass, 0), maxWrite)
 	f.sender.Flush(f.loop)
 	f.want(c, fmt.Sprintf("P [%d]\nM k %[1]d hi\n", m.ID))
+	if len(pass.deferred.frames) > 0 {
+		t.Error("the whole pass was encoded too, although no client gets those frames")
+	}
 }
 
 func TestSlowClientThatCannotCatchUpIsClosed(t *testing.T) {
