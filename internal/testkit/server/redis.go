@@ -59,7 +59,7 @@ func StartRedisReplica(t testing.TB, master *Server, args ...string) *Server {
 	t.Helper()
 	host, port, _ := net.SplitHostPort(master.Addr)
 	s := StartRedis(t, append([]string{"--replicaof", host + " " + port}, args...)...)
-	s.waitForMaster()
+	s.waitForMaster(master)
 	return s
 }
 
@@ -193,8 +193,13 @@ func (s *Server) waitForField(command, line string) {
 	s.waitUntil("reports "+line, func() bool { return strings.Contains(s.call("%s", command).text, line+"\r\n") })
 }
 
-// waitForMaster waits until a replica is up to date.
-func (s *Server) waitForMaster() {
+// waitForMaster waits until a replica is up to date, and its master counts it. The master notices
+// the end of the first copy only in its next periodic check.
+func (s *Server) waitForMaster(master *Server) {
 	s.t.Helper()
 	s.waitForField("INFO replication", "master_link_status:up")
+	_, port, _ := net.SplitHostPort(s.Addr)
+	master.waitUntil("counts the replica "+s.Addr, func() bool {
+		return strings.Contains(master.call("INFO replication").text, ",port="+port+",state=online,")
+	})
 }

@@ -46,7 +46,7 @@ func StartRedisCluster(t testing.TB, withReplicas bool, args ...string) *RedisCl
 	for i, s := range c.Replicas {
 		id := c.Masters[i].clusterID()
 		s.waitUntil("knows its master", func() bool { return s.call("CLUSTER REPLICATE %s", id).isOK() })
-		s.waitForMaster()
+		s.waitForMaster(c.Masters[i])
 	}
 	for _, s := range c.members() {
 		s.waitForField("CLUSTER INFO", fmt.Sprint("cluster_known_nodes:", len(c.members())))
