@@ -24,10 +24,16 @@ type spot struct {
 // spotOf returns the middle of the element that an expression yields.
 func (p *tab) spotOf(expression string) spot {
 	p.t.Helper()
-	x, y, _ := strings.Cut(p.await(`((e) => {
+	return p.spotAt(p.await(`((e) => {
 		const r = e.getBoundingClientRect(), x = Math.round(r.x + r.width / 2), y = Math.round(r.y + r.height / 2);
 		return e.getRootNode().getAnimations().length === 0 && e.contains(e.getRootNode().elementFromPoint(x, y)) && x + " " + y;
-	})(`+expression+`)`), " ")
+	})(` + expression + `)`))
+}
+
+// spotAt returns the spot with coordinates such as "120 45".
+func (p *tab) spotAt(place string) spot {
+	p.t.Helper()
+	x, y, _ := strings.Cut(place, " ")
 	var result struct{ Session string }
 	p.call("goog:cdp.getSession", nil, &result)
 	return spot{p, result.Session, json.Number(x), json.Number(y)}

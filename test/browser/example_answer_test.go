@@ -274,7 +274,7 @@ func TestAnswerExampleKeepsTheQuestion(t *testing.T) {
 			p.awaitList("#problem", "")
 			p.fill("#question", "Count")
 			network.backend.Hold()
-			p.doubleClickWith("Send", 0)
+			p.doubleClick("Send")
 			p.awaitText(".answer", "1 2 3 ")
 			p.awaitField("#question", "")
 			p.expectValue("document.activeElement.id", "question")

@@ -168,7 +168,7 @@ func TestChatExampleFollowsItsUser(t *testing.T) {
 			ada.awaitList("#rooms .badge")
 			ada.pressOn(`[href="#general"]`)
 			ada.awaitField("#text", "For everybody")
-			ada.doubleClickWith("Send", 50)
+			ada.doubleClick("Send")
 			ada.expectValue("document.activeElement.id", "text")
 			ada.say("Done")
 			ada.awaitList("#messages p", "Anybody there?", "Hello?", "For everybody", "Done")

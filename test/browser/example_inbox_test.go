@@ -138,7 +138,7 @@ func TestInboxExampleSendsOnceForADoubleClick(t *testing.T) {
 	inFirstBrowser(t, func(t *testing.T, b *browser) {
 		p := b.browse(t, startExample(t, "inbox"))
 		p.awaitInbox("phone", "0", "“The teapot holds 2 cups.”")
-		p.doubleClickWith("Send", 0)
+		p.doubleClick("Send")
 		p.awaitText("#receipts", "has not read")
 		p.fill("#text", "The last one")
 		p.press("Enter")

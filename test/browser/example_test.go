@@ -78,12 +78,17 @@ func inFirstBrowser(t *testing.T, test func(t *testing.T, b *browser)) {
 	test(t, b)
 }
 
-// doubleClickWith clicks twice on the same spot, with a pause in milliseconds.
-func (p *tab) doubleClickWith(name string, pause int) {
+// doubleClick clicks twice on the element with the given name. WebDriver counts clicks by the time
+// between them, so on a busy machine it can send two single ones. Only Chromium can be told the count.
+func (p *tab) doubleClick(name string) {
 	p.t.Helper()
-	p.moveTo(name)
+	place := p.moveTo(name)
+	if p.b.name == "chromium" {
+		p.spotAt(place).doubleClick()
+		return
+	}
 	down, up := jsonObject{"type": "pointerDown", "button": 0}, jsonObject{"type": "pointerUp", "button": 0}
-	p.perform("pointer", down, up, jsonObject{"type": "pause", "duration": pause}, down, up)
+	p.perform("pointer", down, up, down, up)
 }
 
 // expectSecondClickIgnored sends a button only the second click of a double click. A real first

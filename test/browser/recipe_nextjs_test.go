@@ -102,7 +102,7 @@ func TestRecipeNextJS(t *testing.T) {
 		}
 		ask := func(question string) {
 			p.fill("[name=question]", question)
-			p.doubleClickWith("Ask", 0)
+			p.doubleClick("Ask")
 			p.awaitText("#answer", "Answer: live")
 			app.writeWords(2)
 			p.awaitText("#answer", question+" That")

@@ -198,7 +198,7 @@ func TestChatRecipe(t *testing.T) {
 		// The user sends two messages, and begins a third, before the node replies.
 		s.network.Hold()
 		ada.fill("#text", "ok")
-		ada.doubleClickWith("Send", 0)
+		ada.doubleClick("Send")
 		ada.insertText("yes")
 		ada.press("Enter")
 		ada.insertText("look at the book")

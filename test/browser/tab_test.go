@@ -209,9 +209,9 @@ func (p *tab) clickSlowly(name string, meanwhile func()) {
 	p.clicks++
 }
 
-// moveTo moves the mouse to an element. If the element changes its position meanwhile, the mouse
-// follows it.
-func (p *tab) moveTo(name string) {
+// moveTo moves the mouse to an element, and returns its coordinates, such as "120 45". If the
+// element changes its position meanwhile, the mouse follows it.
+func (p *tab) moveTo(name string) (place string) {
 	p.t.Helper()
 	locate := fmt.Sprintf(`(() => {
 		const e = [...(document.querySelector("dialog[open]") ?? document).querySelectorAll("a, button, select, input")]
@@ -220,10 +220,11 @@ func (p *tab) moveTo(name string) {
 		const r = e.getBoundingClientRect(), x = Math.round(r.x + r.width / 2), y = Math.round(r.y + r.height / 2);
 		return e.contains(document.elementFromPoint(x, y)) && x + " " + y;
 	})()`, quoteJS(name))
-	for at, next := "", p.await(locate); at != next; at, next = next, p.await(locate) {
+	for next := p.await(locate); place != next; place, next = next, p.await(locate) {
 		x, y, _ := strings.Cut(next, " ")
 		p.perform("pointer", jsonObject{"type": "pointerMove", "x": json.Number(x), "y": json.Number(y)})
 	}
+	return place
 }
 
 // perform performs actions of an input device, which is "pointer" or "key".
