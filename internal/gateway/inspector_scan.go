@@ -309,11 +309,10 @@ func (ins *inspector) firstKeys(l *loop, c *conn, limit int) []string {
 }
 
 func (p *loopScan) connection(l *loop, c *conn, at Place) Connection {
-	_, messages := c.out.pending()
 	found := Connection{
 		Place: at, User: l.users.Of(c), Address: l.peers.AddrText(l, c), Protocol: l.inspector.protocolName(l, c), TLS: p.listeners[c.listener].tls != nil,
 		Connected: l.start.Add(time.Duration(c.connectedAt) * tick), Subscriptions: c.numSubscriptions(),
-		Bytes: c.out.memory(), Messages: messages, Keys: l.inspector.firstKeys(l, c, maxKeysFound), UserName: Session{l, c}.Identity().Name(),
+		Bytes: c.out.memory(), Messages: c.out.pendingMessages(), Keys: l.inspector.firstKeys(l, c, maxKeysFound), UserName: Session{l, c}.Identity().Name(),
 		MaxBytes: l.g.limits.Load().MaxPendingBytes,
 	}
 	if c.reportFlags&gotMessages == 0 {

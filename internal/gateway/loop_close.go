@@ -233,8 +233,8 @@ func (l *loop) closeSocket(c *conn) {
 	logsSlow := c.why == Slow && l.g.memory.SlowCloses.Allow(time.Second)
 	switch {
 	case logsSlow:
-		bytes, messages := c.out.pending()
-		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peers.AddrText(l, c), l.users.LogAttr(c), "key", l.firstKey(c), "pending_bytes", bytes, "pending_messages", messages, "closed", closed)
+		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peers.AddrText(l, c), l.users.LogAttr(c), "key", l.firstKey(c),
+			"pending_bytes", c.out.unsentBytes(), "pending_messages", c.out.pendingMessages(), "closed", closed)
 	// In the states flushing and lingering, loop.closeGracefully has already logged the close.
 	case c.state != flushing && c.state != lingering:
 		l.logClose(c, c.why)

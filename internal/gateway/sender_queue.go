@@ -152,16 +152,16 @@ func (q *outputQueue) discard(s *budget.Ledger) {
 	q.chunks, q.size, q.ready = nil, 0, 0
 }
 
-// pending returns the pending bytes and messages in q. q may be nil, because a subscriber that
-// switched to catch-up can be closed as slow without pending output.
-func (q *outputQueue) pending() (bytes, messages int) {
+// pendingMessages returns the number of messages in q, which may be nil.
+func (q *outputQueue) pendingMessages() int {
 	if q == nil {
-		return 0, 0
+		return 0
 	}
-	return q.bytes, q.messages
+	return q.messages
 }
 
-// unread is like pending, but leaves out the output that is held back.
+// unread returns the size and the number of the messages in q, without those that are held back.
+// q may be nil.
 func (q *outputQueue) unread() (bytes, messages int) {
 	if q == nil {
 		return 0, 0

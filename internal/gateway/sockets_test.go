@@ -321,6 +321,21 @@ func TestQueueMayBeWrittenBeforeItsTurn(t *testing.T) {
 	})
 }
 
+func TestLogOfASlowClientCountsItsNotices(t *testing.T) {
+	t.Parallel()
+	f, c, _ := newListingLoop(t)
+	var log bytes.Buffer
+	f.g.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	f.engine.full[c.fd] = true
+	sendOrCloseSlow(f.loop, c, []byte("ten bytes\n"))
+	f.sender.Flush(f.loop)
+
+	f.closeNow(c, Slow)
+	if want := "pending_bytes=10 pending_messages=0"; !bytes.Contains(log.Bytes(), []byte(want)) {
+		t.Errorf("the log has %q, want %q", &log, want)
+	}
+}
+
 func TestSlowCrowdIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
