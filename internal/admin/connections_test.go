@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 
 	"gopush/internal/gateway"
@@ -12,11 +13,18 @@ import (
 	"gopush/internal/web"
 )
 
-func TestMalformedConnectionIDIsRefused(t *testing.T) {
+func TestMalformedConnectionQueryIsRefused(t *testing.T) {
 	t.Parallel()
-	for _, id := range []string{"", "5", "-5", "n2-", "n2-0", "n2-toolongforanumber", "n2-5&node=n1"} {
-		if _, err := parseConnectionQuery(httptest.NewRequest(http.MethodGet, "/v1/connections?id="+id, nil)); err == nil {
-			t.Errorf("the id %q is accepted", id)
+	for cause, queries := range map[string][]string{
+		"id must be the id of a listed connection": {"id=", "id=5", "id=-5", "id=n2-", "id=n2-0", "id=n2-toolongforanumber"},
+		"id cannot be combined with node":          {"id=n2-5&node=n1"},
+		"after must be the value of next":          {"after=junk&node=n2", "after=0:-5"},
+	} {
+		for _, query := range queries {
+			_, err := parseConnectionQuery(httptest.NewRequest(http.MethodGet, "/v1/connections?"+query, nil))
+			if err == nil || !strings.Contains(err.Error(), cause) {
+				t.Errorf("%s: got %v, want an error with %q", query, err, cause)
+			}
 		}
 	}
 }
