@@ -18,10 +18,16 @@ type longKey struct {
 	payload     []byte
 	delay       time.Duration // of each call
 	largestPage int
+	// newest hides the later messages, unless it is 0. It then grows by one message with each call.
+	newest int64
 }
 
 func (k *longKey) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) (page []message.Message, _ error) {
 	time.Sleep(k.delay)
+	if k.newest > 0 {
+		to = min(to, k.newest)
+		k.newest += 4
+	}
 	for n := range int64(10_000) {
 		id := 4 * (n + 1)
 		if reverse {
@@ -88,6 +94,31 @@ func TestLongKeyIsReadInPages(t *testing.T) {
 	}
 	if k.largestPage > 4096 {
 		t.Errorf("one call of the store returns %d messages, want at most 4096", k.largestPage)
+	}
+}
+
+func TestPushDuringAReadDoesNotMakeItTooLarge(t *testing.T) {
+	t.Parallel()
+	const plenty, fiftyMessages = 16 << 20, 50 * 200
+	k := &longKey{payload: []byte(strings.Repeat("x", 200))}
+	for _, test := range []struct {
+		line          string
+		maxReplyBytes int
+		want          string
+	}{
+		{"XRANGE k - +", plenty, k.entriesWithIDs(4, 404)},
+		{"XRANGE k - + COUNT 500", plenty, k.entriesWithIDs(4, 404)},
+		{"XREVRANGE k + -", plenty, k.entriesWithIDs(400, 4)},
+		{"XINFO STREAM k FULL COUNT 0", plenty, "entries\r\n*10"},
+		{"XRANGE k - +", fiftyMessages, "-ERR the reply has more than"},
+		{"XREVRANGE k + -", fiftyMessages, "-ERR the reply has more than"},
+	} {
+		c := k.connect(t, test.maxReplyBytes)
+		k.stored = map[string][]message.Message{"k": nil} // XINFO asks whether the key exists.
+		k.newest = 400
+		if got := c.send(test.line); !strings.Contains(got, test.want) {
+			t.Errorf("within %d bytes, %s returns %.80q, want %.40q", test.maxReplyBytes, test.line, got, test.want)
+		}
 	}
 }
 

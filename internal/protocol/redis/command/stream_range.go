@@ -159,16 +159,31 @@ func (q *rangeQuery) advancePast(last int64) bool {
 
 // read returns the requested messages, or an error if they do not fit into one reply.
 func (q rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, error) {
-	messages, err := q.readPages(ctx, store, limitCount(q.count, maxEntries(q.maxBytes)))
-	n := len(messages)
-	if err != nil || n == 0 || n == q.count || !q.advancePast(messages[n-1].ID) {
-		return messages, err
+	messages, newestUnread, err := q.readWhatFits(ctx, store)
+	if newestUnread != 0 && !q.reverse {
+		// That message may have been pushed after the read. A range that ends with it cannot grow.
+		q.to = newestUnread
+		messages, newestUnread, err = q.readWhatFits(ctx, store)
 	}
-	rest, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, 1, 1)
-	if len(rest) > 0 {
+	if newestUnread != 0 {
 		return nil, tooLargeError(q.maxBytes)
 	}
 	return messages, err
+}
+
+// readWhatFits returns the requested messages that fit into one reply. It then looks for further
+// requested messages, and returns the ID of the newest one, or 0.
+func (q rangeQuery) readWhatFits(ctx context.Context, store Keys) (messages []message.Message, newestUnread int64, err error) {
+	messages, err = q.readPages(ctx, store, limitCount(q.count, maxEntries(q.maxBytes)))
+	n := len(messages)
+	if err != nil || n == 0 || n == q.count || !q.advancePast(messages[n-1].ID) {
+		return messages, 0, err
+	}
+	rest, err := store.Range(ctx, q.key, q.from, q.to, true, 1, 1)
+	if len(rest) > 0 {
+		newestUnread = rest[0].ID
+	}
+	return messages, newestUnread, err
 }
 
 // xlen is XLEN key.
