@@ -18,14 +18,15 @@ type longKey struct {
 	payload     []byte
 	delay       time.Duration // of each call
 	largestPage int
-	// newest hides the later messages, unless it is 0. It then grows by one message with each call.
+	// Unless newest is 0, the key has only the 100 messages up to it, and each call trims it by
+	// one message and pushes one.
 	newest int64
 }
 
 func (k *longKey) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) (page []message.Message, _ error) {
 	time.Sleep(k.delay)
 	if k.newest > 0 {
-		to = min(to, k.newest)
+		from, to = max(from, k.newest-99*4), min(to, k.newest)
 		k.newest += 4
 	}
 	for n := range int64(10_000) {
@@ -99,19 +100,20 @@ func TestLongKeyIsReadInPages(t *testing.T) {
 
 func TestPushDuringAReadDoesNotMakeItTooLarge(t *testing.T) {
 	t.Parallel()
-	const plenty, fiftyMessages = 16 << 20, 50 * 200
-	k := &longKey{payload: []byte(strings.Repeat("x", 200))}
+	const plenty, size = 16 << 20, 200
+	k := &longKey{payload: []byte(strings.Repeat("x", size))}
 	for _, test := range []struct {
 		line          string
 		maxReplyBytes int
 		want          string
 	}{
-		{"XRANGE k - +", plenty, k.entriesWithIDs(4, 404)},
-		{"XRANGE k - + COUNT 500", plenty, k.entriesWithIDs(4, 404)},
+		{"XRANGE k - +", plenty, k.entriesWithIDs(4, 400)},
+		{"XRANGE k - + COUNT 500", plenty, k.entriesWithIDs(4, 400)},
 		{"XREVRANGE k + -", plenty, k.entriesWithIDs(400, 4)},
-		{"XINFO STREAM k FULL COUNT 0", plenty, "entries\r\n*10"},
-		{"XRANGE k - +", fiftyMessages, "-ERR the reply has more than"},
-		{"XREVRANGE k + -", fiftyMessages, "-ERR the reply has more than"},
+		{"XINFO STREAM k FULL COUNT 0", plenty, "entries\r\n*100\r\n"},
+		{"XRANGE k - +", 101 * size, k.entriesWithIDs(4, 400)},
+		{"XRANGE k - +", 100*size - 1, "-ERR the reply has more than"},
+		{"XREVRANGE k + -", 50 * size, "-ERR the reply has more than"},
 	} {
 		c := k.connect(t, test.maxReplyBytes)
 		k.stored = map[string][]message.Message{"k": nil} // XINFO asks whether the key exists.

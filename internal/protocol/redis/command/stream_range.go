@@ -159,31 +159,28 @@ func (q *rangeQuery) advancePast(last int64) bool {
 
 // read returns the requested messages, or an error if they do not fit into one reply.
 func (q rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, error) {
-	messages, newestUnread, err := q.readWhatFits(ctx, store)
-	if newestUnread != 0 && !q.reverse {
-		// That message may have been pushed after the read. A range that ends with it cannot grow.
-		q.to = newestUnread
-		messages, newestUnread, err = q.readWhatFits(ctx, store)
+	messages, err := q.readPages(ctx, store, limitCount(q.count, maxEntries(q.maxBytes)))
+	n := len(messages)
+	if err != nil || n == 0 || n == q.count || !q.advancePast(messages[n-1].ID) {
+		return messages, err
 	}
-	if newestUnread != 0 {
+	// The store does not say whether a limit has ended its read. If the next message would have
+	// fitted, it was pushed after that read. This misses the rare cut whose cause is no longer
+	// visible: the next message has just been removed, or a deleted stream has used up the bytes.
+	next, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, 1, 1)
+	if len(next) > 0 && !q.hasRoomFor(&next[0], messages) {
 		return nil, tooLargeError(q.maxBytes)
 	}
 	return messages, err
 }
 
-// readWhatFits returns the requested messages that fit into one reply. It then looks for further
-// requested messages, and returns the ID of the newest one, or 0.
-func (q rangeQuery) readWhatFits(ctx context.Context, store Keys) (messages []message.Message, newestUnread int64, err error) {
-	messages, err = q.readPages(ctx, store, limitCount(q.count, maxEntries(q.maxBytes)))
-	n := len(messages)
-	if err != nil || n == 0 || n == q.count || !q.advancePast(messages[n-1].ID) {
-		return messages, 0, err
+// hasRoomFor reports whether m fits into a reply that has the given messages.
+func (q rangeQuery) hasRoomFor(m *message.Message, messages []message.Message) bool {
+	size := m.Size()
+	for i := range messages {
+		size += messages[i].Size()
 	}
-	rest, err := store.Range(ctx, q.key, q.from, q.to, true, 1, 1)
-	if len(rest) > 0 {
-		newestUnread = rest[0].ID
-	}
-	return messages, newestUnread, err
+	return size <= q.maxBytes && len(messages) < maxEntries(q.maxBytes)
 }
 
 // xlen is XLEN key.
