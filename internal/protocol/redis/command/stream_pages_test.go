@@ -44,8 +44,13 @@ func (k *longKey) Range(ctx context.Context, key string, from, to int64, reverse
 }
 
 func (k *longKey) connect(t *testing.T, maxReplyBytes int) *peer {
+	return k.connectThrough(t, k, maxReplyBytes)
+}
+
+// connectThrough is like connect, but the node reads from a wrapper of k.
+func (k *longKey) connectThrough(t *testing.T, wrapper command.Keys, maxReplyBytes int) *peer {
 	f := newFakeNode()
-	k.fakeKeys, f.Keys = f.keys, k
+	k.fakeKeys, f.Keys = f.keys, wrapper
 	f.Limits = func() command.Limits {
 		return command.Limits{MaxKeyBytes: 16, MaxMessageBytes: 1000, MaxReplyBytes: [2]int{maxReplyBytes, maxReplyBytes}}
 	}
@@ -120,6 +125,36 @@ func TestPushDuringAReadDoesNotMakeItTooLarge(t *testing.T) {
 		k.newest = 400
 		if got := c.send(test.line); !strings.Contains(got, test.want) {
 			t.Errorf("within %d bytes, %s returns %.80q, want %.40q", test.maxReplyBytes, test.line, got, test.want)
+		}
+	}
+}
+
+// streamKey is a longKey that is a stream. Its hidden first message uses up 500 bytes of a read.
+type streamKey struct{ *longKey }
+
+func (k streamKey) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	if from == 0 {
+		maxBytes -= 500
+	}
+	page, err := k.longKey.Range(ctx, key, from, to, reverse, limit, maxBytes)
+	for i := range page {
+		page[i].Meta = &message.Meta{Stream: message.StreamMark{Kind: message.StreamNext}}
+	}
+	return page, err
+}
+
+func TestControlMessagesDoNotCutARange(t *testing.T) {
+	t.Parallel()
+	k := &longKey{payload: []byte(strings.Repeat("x", 200))}
+	first, _ := streamKey{k}.Range(t.Context(), "k", 4, 4, false, 1, 1)
+	limit := 10 * first[0].Size()
+	for line, want := range map[string]string{
+		"XRANGE k - 0-40":      k.entriesWithIDs(4, 40),
+		"XRANGE k - + COUNT 9": k.entriesWithIDs(4, 36),
+		"XRANGE k - 0-44":      "-ERR the reply has more than",
+	} {
+		if got := k.connectThrough(t, streamKey{k}, limit).send(line); !strings.HasPrefix(got, want) {
+			t.Errorf("%s returns %.40q, want %.40q", line, got, want)
 		}
 	}
 }
