@@ -79,7 +79,8 @@ func inFirstBrowser(t *testing.T, test func(t *testing.T, b *browser)) {
 }
 
 // doubleClick clicks twice on the element with the given name. WebDriver counts clicks by the time
-// between them, so on a busy machine it can send two single ones. Only Chromium can be told the count.
+// between them, so on a busy machine it can send two single ones. Only Chromium can be told the
+// count.
 func (p *tab) doubleClick(name string) {
 	p.t.Helper()
 	place := p.moveTo(name)
