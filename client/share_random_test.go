@@ -200,6 +200,7 @@ func describeMessages(t *testing.T, node *gopushtest.Node, key string) (text str
 }
 
 func TestSharingChangesNoOutcome(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		setting  string
