@@ -57,11 +57,7 @@ func (pr *pageReader) Read(key string, position int64, first, short bool) (chann
 
 // sizeOf returns the bytes of memory that messages use.
 func sizeOf(messages []message.Message) int {
-	size := len(messages) * int(unsafe.Sizeof(message.Message{}))
-	for i := range messages {
-		size += messages[i].Size()
-	}
-	return size
+	return len(messages)*int(unsafe.Sizeof(message.Message{})) + message.TotalSize(messages)
 }
 
 // SkipEmptyPages completes the first page of each Join whose client is known to have missed

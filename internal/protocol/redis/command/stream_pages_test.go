@@ -16,6 +16,7 @@ import (
 type longKey struct {
 	*fakeKeys
 	payload     []byte
+	meta        *message.Meta
 	delay       time.Duration // of each call
 	largestPage int
 	// Unless newest is 0, the key has only the 100 messages up to it, and each call trims it by
@@ -34,9 +35,9 @@ func (k *longKey) Range(ctx context.Context, key string, from, to int64, reverse
 		if reverse {
 			id = 4 * (10_000 - n)
 		}
-		fits := len(page) == 0 || len(page) < limit && (len(page)+1)*len(k.payload) <= maxBytes
+		fits := len(page) == 0 || len(page) < limit && (len(page)+1)*(len(k.payload)+k.meta.Size()) <= maxBytes
 		if from <= id && id <= to && fits {
-			page = append(page, message.Message{Key: key, ID: id, Payload: k.payload})
+			page = append(page, message.Message{Key: key, ID: id, Payload: k.payload, Meta: k.meta})
 		}
 	}
 	k.largestPage = max(k.largestPage, len(page))
@@ -44,13 +45,8 @@ func (k *longKey) Range(ctx context.Context, key string, from, to int64, reverse
 }
 
 func (k *longKey) connect(t *testing.T, maxReplyBytes int) *peer {
-	return k.connectThrough(t, k, maxReplyBytes)
-}
-
-// connectThrough is like connect, but the node reads from a wrapper of k.
-func (k *longKey) connectThrough(t *testing.T, wrapper command.Keys, maxReplyBytes int) *peer {
 	f := newFakeNode()
-	k.fakeKeys, f.Keys = f.keys, wrapper
+	k.fakeKeys, f.Keys = f.keys, k
 	f.Limits = func() command.Limits {
 		return command.Limits{MaxKeyBytes: 16, MaxMessageBytes: 1000, MaxReplyBytes: [2]int{maxReplyBytes, maxReplyBytes}}
 	}
@@ -129,33 +125,11 @@ func TestPushDuringAReadDoesNotMakeItTooLarge(t *testing.T) {
 	}
 }
 
-// streamKey is a longKey that is a stream. Its hidden first message uses up 500 bytes of a read.
-type streamKey struct{ *longKey }
-
-func (k streamKey) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	if from == 0 {
-		maxBytes -= 500
-	}
-	page, err := k.longKey.Range(ctx, key, from, to, reverse, limit, maxBytes)
-	for i := range page {
-		page[i].Meta = &message.Meta{Stream: message.StreamMark{Kind: message.StreamNext}}
-	}
-	return page, err
-}
-
-func TestControlMessagesDoNotCutARange(t *testing.T) {
+func TestRangeOfABusyStreamEnds(t *testing.T) {
 	t.Parallel()
-	k := &longKey{payload: []byte(strings.Repeat("x", 200))}
-	first, _ := streamKey{k}.Range(t.Context(), "k", 4, 4, false, 1, 1)
-	limit := 10 * first[0].Size()
-	for line, want := range map[string]string{
-		"XRANGE k - 0-40":      k.entriesWithIDs(4, 40),
-		"XRANGE k - + COUNT 9": k.entriesWithIDs(4, 36),
-		"XRANGE k - 0-44":      "-ERR the reply has more than",
-	} {
-		if got := k.connectThrough(t, streamKey{k}, limit).send(line); !strings.HasPrefix(got, want) {
-			t.Errorf("%s returns %.40q, want %.40q", line, got, want)
-		}
+	k := &longKey{payload: []byte("x"), meta: &message.Meta{Stream: message.StreamMark{Kind: message.StreamNext}}, newest: 400}
+	if got, want := k.connect(t, 16<<20).send("XRANGE k - +"), k.entriesWithIDs(4, 400); got != want {
+		t.Errorf("XRANGE returns %.40q, want %.40q", got, want)
 	}
 }
 

@@ -120,9 +120,7 @@ func (q rangeQuery) readPages(ctx context.Context, store Keys, limit int) (found
 		if err != nil {
 			return nil, err
 		}
-		for i := range page {
-			q.maxBytes -= page[i].Size()
-		}
+		q.maxBytes -= message.TotalSize(page)
 		switch {
 		case found == nil:
 			found = page
@@ -159,40 +157,22 @@ func (q *rangeQuery) advancePast(last int64) bool {
 
 // read returns the requested messages, or an error if they do not fit into one reply.
 //
-// The store does not say whether a limit has ended its read, so read looks at the next message:
-//
-//	It does not fit          The reply is too large.
-//	It belongs to a stream   Hidden control messages may have used up the bytes, so it is added.
-//	Otherwise                It was pushed after the read, which is therefore complete.
-//
-// A reply is cut without an error only if the message that did not fit is removed at that moment,
-// and a smaller one follows it.
+// The store does not say whether a limit has ended its read, so read looks at the next message. If
+// that would have fitted, it was pushed after the read, which is therefore complete. A reply is cut
+// without an error only if the message that did not fit is removed at that moment, and a smaller
+// one follows it.
 func (q rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, error) {
 	limit := limitCount(q.count, maxEntries(q.maxBytes))
 	messages, err := q.readPages(ctx, store, limit)
-	if err != nil || len(messages) == 0 {
-		return nil, err
+	n := len(messages)
+	if err != nil || n == 0 || n == q.count || !q.advancePast(messages[n-1].ID) {
+		return messages, err
 	}
-	size := 0
-	for i := range messages {
-		size += messages[i].Size()
+	next, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, 1, 1)
+	if len(next) > 0 && (n == limit || message.TotalSize(messages)+next[0].Size() > q.maxBytes) {
+		return nil, tooLargeError(q.maxBytes)
 	}
-
-	for len(messages) != q.count && q.advancePast(messages[len(messages)-1].ID) {
-		next, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, 1, 1)
-		if len(next) == 0 {
-			return messages, err
-		}
-		size += next[0].Size()
-		if size > q.maxBytes || len(messages) == limit {
-			return nil, tooLargeError(q.maxBytes)
-		}
-		if next[0].Meta.StreamKind() == message.NoStream {
-			break
-		}
-		messages = append(messages, next[0])
-	}
-	return messages, nil
+	return messages, err
 }
 
 // xlen is XLEN key.
