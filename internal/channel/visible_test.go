@@ -112,3 +112,16 @@ func TestRangeDoesNotFollowTheWriterOfAStream(t *testing.T) {
 		t.Errorf("Range returns %d messages and %v after %d reads, want at least 2 messages after at most 2 reads", len(found), err, stream.reads)
 	}
 }
+
+func TestRangeCrossesManyControlMessagesInFewReads(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ limit, maxBytes int }{{2, 0}, {0, 12}, {2, 12}} {
+		stream := &oneStream{Store: memory.New(memory.Config{})}
+		stream.append(slices.Concat([]int{1}, make([]int, 100), []int{1, 1})...)
+		hub, _ := openHub(t, stream, 0, nil)
+		found, err := hub.Range(t.Context(), "k", 0, math.MaxInt64, false, tt.limit, tt.maxBytes)
+		if err != nil || len(found) != 2 || stream.reads > 8 {
+			t.Errorf("within %+v, Range returns %d messages and %v after %d reads, want 2 messages after at most 8 reads", tt, len(found), err, stream.reads)
+		}
+	}
+}
