@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/testenv"
@@ -134,8 +135,9 @@ func TestDocsReact(t *testing.T) {
 		testkit.StartProcess(t, shell(`exec "$BINARY" serve --config gopush.toml --public `+public+` --admin `+admin+
 			` --ops 127.0.0.1:0 --min-free-bytes 0 --store-timeout 1m --first-packet-timeout 1m`)).Await("Try in another terminal:")
 		testkit.StartProcess(t, shell(testkit.DocsBlock(t, reactPage, "sh start")))
-		if !pollBrowser(func() bool { return testkit.AcceptsConnections(site) }) {
-			t.Fatal("Vite does not listen")
+		// Vite first tests its port with a listener that it closes again, so a connection proves nothing.
+		if !pollBrowser(func() bool { return answersHTTP(site) }) {
+			t.Fatal("Vite does not answer")
 		}
 		for _, secret := range []string{"jwt-secret", "api-keys", "backend.env"} {
 			if got := testkit.DoHTTP(t, "GET", "http://"+site+"/"+secret, ""); got.Status != http.StatusForbidden {
@@ -166,6 +168,15 @@ func TestDocsReact(t *testing.T) {
 		p.awaitText("#room", "BEN: Hello!")
 		p.expectNoErrors()
 	})
+}
+
+// answersHTTP reports whether an HTTP server answers at addr.
+func answersHTTP(addr string) bool {
+	resp, err := (&http.Client{Timeout: time.Minute}).Head("http://" + addr)
+	if err == nil {
+		resp.Body.Close()
+	}
+	return err == nil
 }
 
 // The size includes the dependencies, and the code that is loaded only on demand.
