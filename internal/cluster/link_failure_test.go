@@ -407,3 +407,21 @@ func TestRefusedRelayTriesAgain(t *testing.T) {
 		relay.wantPayloads(t, key, "1")
 	})
 }
+
+func TestOwnerCountsSubscribersAgainAfterALinkReturns(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		_, _, nodes, dialer := startWithFaultyDialer(t)
+		key := ownedKeys(nodes)[2]
+		nodes[0].subscribe(t, key)
+		wantCount := func(want int) {
+			t.Helper()
+			waitFor(t, "the owner has the new count", func() bool { return nodes[2].hub.Subscribers(key) == want })
+		}
+		wantCount(1)
+		dialer.cut(nodes[2])
+		wantCount(0)
+		dialer.restore(nodes[2])
+		wantCount(1)
+	})
+}

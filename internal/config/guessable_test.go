@@ -51,6 +51,7 @@ func TestGuessableSecretsAreRefusedUnlessAllowed(t *testing.T) {
 	causes["GOPUSH_API_KEYS=9f86d081884c7d65:CRM"] = "write NAME:SECRET"
 	causes["GOPUSH_JWT_OLD_HMAC_SECRET=${OLD_KEY}"] = "remove this setting"
 	causes["GOPUSH_HOOKS_SECRET=changeme"] = "placeholder"
+	causes["GOPUSH_HOOKS_SECRET=your-secret-here"] = "openssl rand -hex 32"
 	causes["GOPUSH_CLUSTER_SECRET=<the secret of the cluster>"] = "move this text to cluster.old_secret"
 	for variable, cause := range causes {
 		_, err := config.Load(nil, []string{variable})

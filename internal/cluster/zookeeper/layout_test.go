@@ -14,6 +14,7 @@ import (
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/registrytest"
 	"gopush/internal/cluster/zookeeper"
+	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 )
 
@@ -200,6 +201,23 @@ func TestDeletedRegistrationIsRecreated(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestNodeThatOnlyWatchesRecreatesADeletedRoot(t *testing.T) {
+	t.Parallel()
+	srv := server.StartZooKeeper(t)
+	conn := newClient(t, srv.Addr)
+	start(t, srv.Addr, "", cluster.Node{Name: "node1"})
+	const root = "/gopush-cluster-comet"
+	exists := func() bool {
+		found, _, _ := conn.Exists(root)
+		return found
+	}
+	testkit.Eventually(t, "the root is created", exists)
+	if err := conn.Delete(root, -1); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Eventually(t, "the root is created again", exists)
 }
 
 // New rejects names that are invalid in a path, before it connects.

@@ -2,6 +2,7 @@ package centrifuge
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"gopush/internal/feature/inbox"
@@ -32,6 +33,18 @@ func TestOnlyBriefInboxOmitsTheFlagsOfUnreadMessages(t *testing.T) {
 		got := encodeInbox(&inbox.Page{Messages: []inbox.Item{{ID: 4}}}, 1000, isBrief)
 		if hasFlags := bytes.Contains(got, []byte(`"read":false,"archived":false`)); hasFlags == isBrief {
 			t.Errorf("with brief = %t, the page is %s", isBrief, got)
+		}
+	}
+}
+
+func TestForecastCountsTowardsTheSizeOfAnInbox(t *testing.T) {
+	t.Parallel()
+	const maxBytes = 2000
+	for userBytes, want := range map[int]int{1: 2, maxBytes: 1} {
+		page := &inbox.Page{Messages: []inbox.Item{{ID: 8}, {ID: 4}}}
+		page.Forecast = &inbox.Forecast{User: strings.Repeat("u", userBytes)}
+		if encodeInbox(page, maxBytes, false); len(page.Messages) != want {
+			t.Errorf("beside a user of %d bytes, the page has %d messages, want %d", userBytes, len(page.Messages), want)
 		}
 	}
 }

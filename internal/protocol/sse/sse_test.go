@@ -25,6 +25,15 @@ func TestPositionNotices(t *testing.T) {
 	}
 }
 
+func TestUnknownLastMessageIsAGapOnlyAfterAReconnect(t *testing.T) {
+	t.Parallel()
+	for _, isReconnect := range []bool{false, true} {
+		if got := (protocol{isReconnect: isReconnect}).startsWithGap(new(gateway.Join)); got != isReconnect {
+			t.Errorf("with isReconnect = %t, startsWithGap() = %t", isReconnect, got)
+		}
+	}
+}
+
 func TestFormats(t *testing.T) {
 	t.Parallel()
 	m := &message.Message{ID: 17979642194297236, Payload: []byte("{\n \"a\": 1 }")}
