@@ -169,7 +169,10 @@ func (q rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, er
 		return messages, err
 	}
 	next, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, 1, 1)
-	if len(next) > 0 && (n == limit || message.TotalSize(messages)+next[0].Size() > q.maxBytes) {
+	if len(next) == 0 {
+		return messages, err
+	}
+	if n == limit || message.TotalSize(messages)+next[0].Size() > q.maxBytes {
 		return nil, tooLargeError(q.maxBytes)
 	}
 	return messages, err
