@@ -149,6 +149,9 @@ func (p *RawConn) ExpectMatchAndEnd(pattern string) {
 }
 
 // ReadRest half-closes the connection and returns everything that arrives until the node closes it.
+//
+// A subscriber that half-closes has left, so it may miss a message that was just pushed. To expect
+// such a message, or to check that the node itself ends the connection, use ExpectMatchAndEnd.
 func (p *RawConn) ReadRest() string {
 	p.T.Helper()
 	// This fails if the server has already closed the connection, which is no error here.

@@ -19,9 +19,8 @@ func TestRedisClientCannotKeepSubscriptionsWithoutItsUser(t *testing.T) {
 	redis := n.DialPublic()
 	redis.Send(testkit.EncodeCommand("HELLO", "3") + testkit.EncodeCommand("AUTH", signUserJWT(t, "42")) +
 		testkit.EncodeCommand("SUBSCRIBE", "users:1") + testkit.EncodeCommand("AUTH", signUserJWT(t, "")) + testkit.EncodeCommand("PING"))
-	if got := redis.ReadRest(); !strings.Contains(got, "subscribe\r\n$7\r\nusers:1\r\n") || strings.Contains(got, "PONG") {
-		t.Errorf("the client got %q, want a subscription, and the end of the connection after the second AUTH", got)
-	}
+	// The second AUTH ends the connection, so the subscription is the last reply.
+	redis.ExpectMatchAndEnd(`subscribe\r\n\$7\r\nusers:1\r\n:1\r\n$`)
 }
 
 func TestTokenForKeyNamesItsUserToPublishHookOnlyForThatKey(t *testing.T) {

@@ -208,13 +208,14 @@ func testFleetWithNewToken(t *testing.T, n *testkit.Node, steady, other *pump) {
 func testFleetWithStolenDevice(t *testing.T, n *testkit.Node, steady, stolen *pump) {
 	pending := n.PushID(fleetKey, "open", "")
 	steady.handleNext()
+	stolen.conn.ReadMessage() // The stolen pump sends no receipt.
 
 	for _, path := range []string{"/v1/users/" + stolen.name + "/tokens", "/v1/keys/" + fleetKey + "/receipts?user=" + stolen.name} {
 		if a := testkit.DoHTTP(t, "DELETE", n.AdminURL(path), ""); a.Status != http.StatusOK {
 			t.Fatalf("DELETE %s answers %d %s", path, a.Status, a.Body)
 		}
 	}
-	stolen.conn.ReadRest()
+	stolen.conn.ExpectEnd("")
 	n.ExpectTokenRejected(fleetKey, stolen.token, "-a\r\n")
 	expectTrueReports(t, n, pending, steady)
 

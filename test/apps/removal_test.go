@@ -132,9 +132,7 @@ func TestPermissionFromBeforeARemovalIsNotUsed(t *testing.T) {
 				t.Errorf("a Centrifuge client got %+v, want a temporary error", got)
 			}
 		}
-		if got := connecting.ReadRest(); strings.Contains(got, "room:1") {
-			t.Errorf("the connect hook's subscription has started after the removal: %q", got)
-		}
+		connecting.ExpectMatchAndEnd(`\r\n\r\n{"push":{"disconnect":{"code":3000,"reason":"auth_failed"}}}\n$`)
 	})
 }
 

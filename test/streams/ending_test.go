@@ -34,9 +34,7 @@ func TestLongPollClosesAConnectionThatCannotBeReused(t *testing.T) {
 			c.Send("GET " + s.path() + "?offset=now&live=long-poll HTTP/1.1\r\nHost: localhost\r\n" + rest)
 			s.awaitSubscribers(1)
 			s.append("1")
-			if got := c.ReadRest(); !strings.Contains(got, "Connection: close\r\n") || !strings.HasSuffix(got, "[1]") {
-				t.Errorf("%s: got %q, want the append in a response that closes the connection", key, got)
-			}
+			c.ExpectMatchAndEnd(`(?s)^HTTP/1.1 200 .*\r\nConnection: close\r\n.*\r\n\[1\]$`)
 		}
 	})
 }
