@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: gopush
-  version: 0.14.0
+  version: 0.15.0
   description: >-
     The HTTP API of the push server gopush. Backends and operators send their requests to an admin
     listener. The operations with the tag "clients" belong to a public listener. Later versions
