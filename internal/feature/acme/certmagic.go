@@ -54,6 +54,8 @@ func (m *Manager) runCertmagic(ctx context.Context, s storage, refusal *lastRefu
 	cache.Stop() // This ends only the cache's own renewals, which would run without the lock.
 	magic = certmagic.New(cache, certmagic.Config{
 		Storage: s, DisableStorageCheck: true, OCSP: certmagic.OCSPConfig{DisableStapling: true}, Logger: zap.NewNop(),
+		// The default is P-384, with which each handshake's signature costs six times as much.
+		KeySource: certmagic.StandardKeyGenerator{KeyType: certmagic.P256},
 	})
 	issuer := certmagic.NewACMEIssuer(magic, certmagic.ACMEIssuer{
 		CA: m.cfg.Directory, Agreed: true, DisableHTTPChallenge: true, Logger: zap.New(refusal),

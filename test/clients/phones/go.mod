@@ -6,11 +6,11 @@ require (
 	firebase.google.com/go/v4 v4.23.0
 	github.com/sideshow/apns2 v0.25.0
 	golang.org/x/oauth2 v0.38.0
-	google.golang.org/api v0.319.0
+	google.golang.org/api v0.322.0
 )
 
 require (
-	cloud.google.com/go/auth v0.24.8 // indirect
+	cloud.google.com/go/auth v0.24.9 // indirect
 	cloud.google.com/go/auth/oauth2adapt v0.3.1 // indirect
 	cloud.google.com/go/compute/metadata v0.10.0 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
