@@ -61,8 +61,8 @@ func TestSlowPhonesStayCurrentInCrowdedRoom(t *testing.T) {
 		"sse-tls":       {tlsPort, "sse", current},
 		"sse-http2":     {tlsPort, "http2", current},
 	}
-	// An event stream cannot show what a proxy has buffered. Only HAProxy's sample limits that, and
-	// only for HTTP/1.1.
+	// An event stream cannot show what a proxy has buffered. Only the guide's lines for HAProxy
+	// limit that, and only for HTTP/1.1.
 	proxied := map[string]viewer{
 		"nginx-websocket":   {nginxPort, "websocket", current},
 		"haproxy-websocket": {haproxyPort, "websocket", current},
@@ -159,7 +159,8 @@ func startRoom(t *testing.T, of roomLink, priceSetting, moreSettings string, fla
 	return r
 }
 
-// startProxies starts the manual's samples on the room's server.
+// startProxies starts the manual's samples on the room's server. HAProxy also gets the lines of the
+// guide for rooms.
 func (r *room) startProxies() {
 	t, both := r.t, filepath.Join(r.dir, "both.pem")
 	var pem []byte
@@ -175,6 +176,7 @@ func (r *room) startProxies() {
 	changes := strings.NewReplacer(
 		"/etc/nginx/push.pem", r.certFile, "/etc/nginx/push.key", r.keyFile, "/var/log/nginx", r.dir,
 		"/etc/haproxy/push.pem", both, "bind :443", fmt.Sprint("bind :", haproxyPort), "log /dev/log", "log stdout",
+		"global\n", "global\n"+testkit.DocsBlock(t, "docs/start/live-room.md", "haproxy buffers"),
 		"push.example.com {", fmt.Sprintf(":%d {\ntls %s %s", caddyPort, r.certFile, r.keyFile))
 	start := func(port int, fence, frame, program string, args ...string) {
 		file := filepath.Join(r.dir, program+".conf")
