@@ -186,7 +186,7 @@ mutate: ## Remove random conditions from the Go code, and report those that no t
 	@$(GO) run ./test/mutation -go $(GO) -seed $(SEED) $(value ARGS)
 
 soak: ## Connect and disconnect clients under load for DURATION (default 10m), and check for lost messages and leaks
-	$(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./test/limits -soak $(DURATION)
+	$(GO) test -count=1 -v -timeout 0 -run '^TestAloneSoak$$' ./test/limits -soak $(DURATION)
 
 proof: ## Inject faults under load for HOURS (default 1) and check the guarantees, in runs of EACH (default 2m); ONLY=REGEXP selects runs
 	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run $(EACH) -proof.seed $(SEED) -proof.only '$(value ONLY)' -proof.results testdata/results.jsonl

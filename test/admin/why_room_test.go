@@ -10,7 +10,7 @@ import (
 
 // A key has more subscribers than fit into one page of the connection list. /v1/why must not
 // mistake the remaining subscribers for clients whose node was killed.
-func TestWhyOfLargeRoom(t *testing.T) {
+func TestAloneWhyOfLargeRoom(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t)

@@ -38,7 +38,7 @@ func TestPythonSharesRequestsToReleasedNode(t *testing.T) {
 		append(python.Variables(t), "RELEASED="+server.Released(t)))
 }
 
-func TestFrozenNodeDelaysFewOtherPushesOfPython(t *testing.T) {
+func TestAloneFrozenNodeDelaysFewOtherPushesOfPython(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	variables := python.Variables(t)

@@ -268,7 +268,7 @@ func (p *tab) tabTo(name string) {
 }
 
 // On a crowded node, each list can be read to its end, and the keyboard reaches each page.
-func TestConsoleOnCrowdedNode(t *testing.T) {
+func TestAloneConsoleOnCrowdedNode(t *testing.T) {
 	testenv.Slow(t)
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		n := startCrowdedNode(t)

@@ -12,7 +12,7 @@ import (
 
 // This test measures what refreshes cost the guide's app, and logs the figures. It checks only what
 // does not depend on the machine's speed.
-func TestYourAppWithManyPages(t *testing.T) {
+func TestAloneYourAppWithManyPages(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)
 	node := testenv.Program(t, "node")

@@ -13,7 +13,7 @@ import (
 
 // On each path, a crowd asks for more than a small pool can serve, and the crowd's statements never
 // reach the store. Pushes to other keys must succeed meanwhile, and the crowd afterwards.
-func TestPushesDoNotWaitForACrowd(t *testing.T) {
+func TestAlonePushesDoNotWaitForACrowd(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const crowdSize = 6

@@ -47,7 +47,7 @@ func loggedAcceptFailures(n *testkit.Node) int {
 // At the file descriptor limit, accepting fails. The node counts the failures, logs them at most
 // once per second, and does not spin. Existing connections are not affected, and the node recovers
 // when connections close.
-func TestFloodPastTheDescriptorLimit(t *testing.T) {
+func TestAloneFloodPastTheDescriptorLimit(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Linux(t, "/proc")
 	t.Parallel()
@@ -104,7 +104,7 @@ func testFloodPastLimit(t *testing.T, n *testkit.Node) {
 }
 
 // A node that is waiting for free file descriptors uses almost no processor time.
-func TestFloodDoesNotSpin(t *testing.T) {
+func TestAloneFloodDoesNotSpin(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Linux(t, "/proc")
 	t.Parallel()

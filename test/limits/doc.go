@@ -16,7 +16,7 @@
 //     connections. Further connections are refused. See TestServerOfInitAtItsLimits.
 //   - Memory for HTTP/2 (everyone). The limit is 75 % of max_memory_bytes. New clients get
 //     HTTP/1.1. An address with at least an eighth of all requests may lose connections. See
-//     TestHTTP2FloodsStayWithinMemory.
+//     TestAloneHTTP2FloodsStayWithinMemory.
 //   - Handshakes in progress (everyone who can reach the listener). The limit is 4,096 for TLS on
 //     each kind of listener, and 128 between nodes. The node ends the oldest handshake of the
 //     address that has the most. See TestStalledHandshakesBlockNoClient and

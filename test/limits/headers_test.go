@@ -105,7 +105,7 @@ func TestReloadRaisesTheLimitOfHeaders(t *testing.T) {
 
 // Incomplete headers count against max_memory_bytes even if the connection has served a request
 // before.
-func TestPartialHeadersOfLaterRequestsKeepWithinTheBudget(t *testing.T) {
+func TestAlonePartialHeadersOfLaterRequestsKeepWithinTheBudget(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const peers, memory = 100, 16 << 20

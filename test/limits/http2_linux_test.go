@@ -56,7 +56,7 @@ func (f http2Flood) send(t *testing.T, addr string) {
 }
 
 // The node closes connections of the flooding address, and keeps serving another address.
-func TestHTTP2FloodsStayWithinMemory(t *testing.T) {
+func TestAloneHTTP2FloodsStayWithinMemory(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const planned = 2 * 16 << 20

@@ -14,19 +14,19 @@ import (
 	"gopush/internal/testkit/testenv"
 )
 
-// soakTime is the duration of the load in TestSoak. "make soak" sets it to minutes.
-var soakTime = flag.Duration("soak", 6*time.Second, "duration of the load in TestSoak")
+// soakTime is the duration of the load in TestAloneSoak. "make soak" sets it to minutes.
+var soakTime = flag.Duration("soak", 6*time.Second, "duration of the load in TestAloneSoak")
 
-// soakClients is the number of concurrent clients in TestSoak.
-var soakClients = flag.Int("soak-devices", 0, "concurrent clients in TestSoak; 0 means 100, or 1000 for a run of more than a minute")
+// soakClients is the number of concurrent clients in TestAloneSoak.
+var soakClients = flag.Int("soak-devices", 0, "concurrent clients in TestAloneSoak; 0 means 100, or 1000 for a run of more than a minute")
 
-// soakPause is the longest pause of each participant of TestSoak between two actions.
-var soakPause = flag.Duration("soak-rest", 0, "longest pause of a participant of TestSoak between two actions; set it to reduce the load")
+// soakPause is the longest pause of each participant of TestAloneSoak between two actions.
+var soakPause = flag.Duration("soak-rest", 0, "longest pause of a participant of TestAloneSoak between two actions; set it to reduce the load")
 
 // Well-behaved and misbehaving clients connect and disconnect under load. No client may miss a
 // message, or receive one twice or out of order. After all have left, the node's resource use must
 // return to its level after the warm-up round, and no goroutine may have leaked.
-func TestSoak(t *testing.T) {
+func TestAloneSoak(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for _, engine := range []string{"auto", "net"} {
@@ -55,8 +55,8 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// isLongSoak reports whether this is a long run, for which TestSoak assumes that it has the machine
-// to itself.
+// isLongSoak reports whether this is a long run, for which TestAloneSoak assumes that it has the
+// machine to itself.
 func isLongSoak() bool { return *soakTime > time.Minute }
 
 // soakClientCount returns the number of concurrent clients.

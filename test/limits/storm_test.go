@@ -22,7 +22,7 @@ import (
 // Many disconnected clients reconnect at once and read the messages that they missed, while other
 // subscribers receive live messages. The latency of the live messages must stay low, and every
 // client must get all its messages.
-func TestReconnectStormKeepsLatencyLow(t *testing.T) {
+func TestAloneReconnectStormKeepsLatencyLow(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const clients, keys, missed = 2000, 40, 20

@@ -105,7 +105,7 @@ func subscribeWithLargeWindow(t *testing.T, p *testkit.RawConn) {
 }
 
 // The output would fit into each socket. A high max_memory_bytes must not raise the limit.
-func TestStalledCrowdHoldsLimitedKernelMemory(t *testing.T) {
+func TestAloneStalledCrowdHoldsLimitedKernelMemory(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const clients, messages, limit = 250, 6, 64 << 20 / 8
@@ -146,7 +146,7 @@ func TestStalledCrowdHoldsLimitedKernelMemory(t *testing.T) {
 
 // While the node holds back output, it must still notice a client that reads too little, and close
 // that client before its queue fills max_memory_bytes.
-func TestSlowClientIsClosedBesideStalledCrowd(t *testing.T) {
+func TestAloneSlowClientIsClosedBesideStalledCrowd(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	payload := strconv.Quote(strings.Repeat("x", 10_000))
@@ -192,7 +192,7 @@ func TestSlowClientIsClosedBesideStalledCrowd(t *testing.T) {
 	}
 }
 
-func TestStalledCrowdIsClosedAsLastResort(t *testing.T) {
+func TestAloneStalledCrowdIsClosedAsLastResort(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	n := testkit.StartNode(t, "--store", "memory", "--max-memory-bytes", "16MiB")

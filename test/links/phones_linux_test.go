@@ -37,7 +37,7 @@ type crowdLoad struct {
 // A node with 64 MiB resets no phone, stays within its limit, and serves another key meanwhile.
 // With -v, the test prints times and bytes, which -links.gopush compares with those of another
 // release.
-func TestCrowdsOfPhones(t *testing.T) {
+func TestAloneCrowdsOfPhones(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Need(t, "network namespaces", lab.CheckPrerequisites)
 	t.Parallel()

@@ -25,7 +25,7 @@ const (
 // long poll to time out.
 var conformanceFlags = []string{"--admin-origins", "https://example.com", "--namespace", `{"prefix":"","stream_poll_timeout":"2s"}`}
 
-func TestConformance(t *testing.T) {
+func TestAloneConformance(t *testing.T) {
 	node := needSuite(t)
 	t.Parallel()
 	for _, store := range []struct {
@@ -47,7 +47,7 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-func TestConformanceOfAClusterWithRequestsToRandomNodes(t *testing.T) {
+func TestAloneConformanceOfAClusterWithRequestsToRandomNodes(t *testing.T) {
 	t.Parallel()
 	node := needSuite(t)
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Flags: conformanceFlags})
