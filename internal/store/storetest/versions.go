@@ -2,10 +2,13 @@ package storetest
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,6 +28,7 @@ func versionTests() map[string]func(*testing.T, Open) {
 		"versions/delete":                   testDeleteVersions,
 		"versions/adopt":                    testAdoptVersions,
 		"versions/prune":                    testPruneVersions,
+		"versions/read beside replacements": testRangeBesideReplacements,
 	}
 }
 
@@ -323,4 +327,43 @@ func (f *fixture) describeVersions(add func(...any)) {
 		add(n, f.currentID("versions", store.VersionQuery{ID: idOf(n)}))
 	}
 	add(f.s.SkipReplaced(f.ctx, "versions", ids))
+}
+
+// A replacement moves a row from the beginning of its key to the end. A read in several parts would
+// find the row twice or, if it is reversed, not at all.
+func testRangeBesideReplacements(t *testing.T, open Open) {
+	const rows = 1000 // the default limit of a key
+	f := newFixture(t, open, rows)
+	row := func(n int) store.Entry { return f.version("k", n, message.Meta{Name: strconv.Itoa(n % rows)}) }
+	var entries []store.Entry
+	for n := range rows {
+		entries = append(entries, row(n))
+	}
+	f.mustAppend(entries...)
+
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	writing, stop := context.WithCancel(f.ctx)
+	defer stop()
+	writer.Go(func() {
+		for n := rows; writing.Err() == nil; n++ {
+			if err := f.s.Append(f.ctx, []store.Entry{row(n)})[0]; err != nil {
+				t.Errorf("Append of message %d: %v", n, err)
+				return
+			}
+		}
+	})
+
+	for round := range 20 {
+		reverse := round%2 == 0
+		maxBytes := []int{0, 0, 1 << 20, 1 << 20}[round%4]
+		found := f.read("k", 0, math.MaxInt64, reverse, 2*rows, maxBytes)
+		names := map[string]bool{}
+		for _, m := range found {
+			names[m.Meta.Name] = true
+		}
+		if len(found) != rows || len(names) != rows {
+			t.Fatalf("Range with reverse %t and maxBytes %d = %d messages of %d rows, want %d of each", reverse, maxBytes, len(found), len(names), rows)
+		}
+	}
 }
