@@ -1,6 +1,7 @@
 package access
 
 import (
+	"crypto/ecdsa"
 	"crypto/tls"
 	"fmt"
 	"io"
@@ -52,6 +53,25 @@ func awaitCertificate(n *testkit.Node, ca *testkit.CA) (serial string) {
 	return serial
 }
 
+// expectKeyP256 checks the key of the certificate at addr. With P-384, which is certmagic's default,
+// the signature of each handshake would cost six times as much.
+func expectKeyP256(t *testing.T, addr string) {
+	t.Helper()
+	c, err := tls.Dial("tcp", addr, &tls.Config{InsecureSkipVerify: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+
+	key, ok := c.ConnectionState().PeerCertificates[0].PublicKey.(*ecdsa.PublicKey)
+	if !ok {
+		t.Fatal("the certificate has no ECDSA key")
+	}
+	if got := key.Params().Name; got != "P-256" {
+		t.Errorf("the certificate's key is on the curve %s, want P-256", got)
+	}
+}
+
 func expectOrders(t *testing.T, ca *testkit.CA, want int) {
 	t.Helper()
 	if got := ca.Orders(); got != want {
@@ -76,6 +96,7 @@ func TestACMECertificateOutlastsRestartsBackupsAndCopies(t *testing.T) {
 	n := testkit.StartNodeWith(t, t.TempDir(), ca.Program(), acmeFlags(ca, addr)...)
 	want := awaitCertificate(n, ca)
 	n.ExpectProblems()
+	expectKeyP256(t, n.Public[1])
 	expectCertificate := func(after string, n *testkit.Node) {
 		t.Helper()
 		// This handshake has no server name, and does not wait for the certificate.
