@@ -65,6 +65,17 @@ func (b backend) push(key, payload string) {
 	b.expect(http.StatusOK, "POST", b.url+"/v1/push/"+key, b.secret, payload)
 }
 
+// expectErasureOfInbox checks that erasing a user deletes the messages in the user's inbox.
+func (b backend) expectErasureOfInbox() {
+	b.t.Helper()
+	b.push("inbox:%2342", "private")
+	b.expect(http.StatusOK, "DELETE", b.url+"/v1/users/42", b.secret, "")
+	left := b.expect(http.StatusOK, "GET", b.url+"/v1/keys/inbox:%2342/messages", b.secret, "")
+	if strings.Contains(left.Body, "private") {
+		b.t.Errorf("after the erasure, the user's inbox has %s", left.Body)
+	}
+}
+
 // subscriber reads the messages of a key as JSON lines.
 type subscriber struct {
 	t     *testing.T

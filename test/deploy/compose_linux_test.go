@@ -31,8 +31,8 @@ type composeService struct {
 	}
 }
 
-// loadCompose copies the Compose directory, creates its secrets as the manual says, and lets
-// Compose validate and resolve the project.
+// loadCompose copies the Compose directory, adds its secrets and namespaces as the manual says, and
+// lets Compose validate and resolve the project.
 func loadCompose(t *testing.T) (p composeProject) {
 	t.Helper()
 	compose, root := testenv.Program(t, "docker-compose"), t.TempDir()
@@ -41,6 +41,7 @@ func loadCompose(t *testing.T) (p composeProject) {
 		writeFile(t, filepath.Join(dir, name), readFile(t, "../../packaging/compose/"+name))
 	}
 	runDocsBlock(t, root, "sh compose-secrets")
+	writeFile(t, filepath.Join(dir, "compose.override.yaml"), []byte(testkit.DocsBlock(t, page, "yaml override")))
 	cmd := exec.Command(compose, "--project-directory", dir, "config", "--format", "json")
 	cmd.Env = append(os.Environ(), "HOME="+root)
 	if output := testkit.RunToEnd(t, cmd); json.Unmarshal([]byte(output), &p) != nil {
@@ -122,6 +123,7 @@ func TestCompose(t *testing.T) {
 	b.push("user-17", "over HTTP")
 	db.Exec(`SELECT gopush.push('user-17', 'from SQL')`)
 	s.await("over HTTP", "from SQL")
+	b.expectErasureOfInbox()
 
 	list := testkit.ParseJSON[testkit.ConnectionList](t, n.expect(http.StatusOK, "GET", b.url+"/v1/connections?key=user-17", b.secret, ""))
 	if len(list.Connections) != 1 || !strings.HasPrefix(list.Connections[0].Address, n.client.IP+":") {

@@ -79,6 +79,7 @@ func TestChartRunsCluster(t *testing.T) {
 	b.awaitNodes(pods...)
 	s := b.subscribe(url(pods[2], "public"), "user-17")
 	b.push("user-17", "before the update")
+	b.expectErasureOfInbox()
 
 	monitor := m["ServiceMonitor"][0]
 	if !slices.ContainsFunc(m["Service"], func(s object) bool { return selects(monitor, s.Metadata) }) {

@@ -15,28 +15,36 @@ import (
 
 const clusterPage = "docs/operate/cluster.md"
 
-// TestDocsClusterCommand runs the first command of docs/operate/cluster.md on three machines. It
+// TestDocsClusterCommand follows the first steps of docs/operate/cluster.md on three machines. It
 // uses the variant for Redis, because PostgreSQL refuses to run as the sandbox's root user.
 func TestDocsClusterCommand(t *testing.T) {
 	t.Parallel()
 	m := newNetwork(t)
 	m.startRedis("PASSWORD")
-	page, err := os.ReadFile(filepath.Join("..", "..", clusterPage))
-	if err != nil {
-		t.Fatal(err)
+	m.run(testkit.DocsBlock(t, clusterPage, "sh init"))
+	m.write("store-password", "PASSWORD\n")
+	initial := m.read("gopush.toml")
+	configure := func(settings string) {
+		m.write("gopush.toml", regexp.MustCompile(`(?m)^public += .*`).ReplaceAllLiteralString(initial, settings))
 	}
-	redisFlags := regexp.MustCompile("--store redis [^`]*").FindString(string(page))
-	command := regexp.MustCompile(`--store postgres .*'`).ReplaceAllLiteralString(testkit.DocsBlock(t, clusterPage, "sh cluster"), redisFlags)
-	const secret = "a-secret-that-is-long-enough"
-	m.startMachines(strings.ReplaceAll(command, "SECRET", secret))
-	m.expectThreeNodes(secret)
-	m.expectJWTAccepted("JWT_" + secret)
+	forPostgres := testkit.DocsBlock(t, clusterPage, "toml cluster")
+	configure(forPostgres)
+	m.run("gopush check-config")
 
-	top := strings.ReplaceAll(strings.TrimSpace(testkit.DocsBlock(t, clusterPage, "sh top")), "SECRET", secret)
-	if printed := m.run(top + " --once --addr 10.0.0.1:6970"); !strings.Contains(printed, "machine1") {
+	common, _, _ := strings.Cut(forPostgres, "\n\n")
+	configure(common + "\n" + testkit.DocsBlock(t, clusterPage, "toml redis"))
+	m.startMachines("cp ../gopush.toml ../jwt-secret ../api-keys ../store-password . && echo $$ >pid && gopush serve")
+	secret := m.run(loadVariables + `printf %s "$GOPUSH_API_KEY"`)
+	m.expectThreeNodes(secret)
+	m.expectJWTAccepted("$(cat jwt-secret)")
+	m.expectErasureOfInbox(secret)
+
+	top := strings.TrimSpace(testkit.DocsBlock(t, clusterPage, "sh top"))
+	if printed := m.run("cd machine1 && nsenter --net --target $(cat pid) " + top + " --once"); !strings.Contains(printed, "machine3") {
 		t.Errorf("gopush top printed\n%s", printed)
 	}
 
+	const redisFlags = "--config= --store redis --redis.address 10.0.0.9:6379 --redis.password PASSWORD"
 	// A node without the registry waits, and names the advertised address of a node of the cluster.
 	testkit.StartProcess(t, m.command("sh", "-c", "exec gopush serve --data alone --public :7969 --admin :7970 --ops :7971 --auth token --api-keys backend:"+secret+" "+redisFlags))
 	var reason string
@@ -78,6 +86,7 @@ func TestDocsClusterNodes(t *testing.T) {
 	secret := strings.TrimSpace(m.run("cut -d : -f 2 api-keys"))
 	m.expectThreeNodes(secret)
 	m.expectJWTAccepted("$(cat jwt-secret)")
+	m.expectErasureOfInbox(secret)
 	if printed := m.run(strings.ReplaceAll(testkit.DocsBlock(t, clusterPage, "sh drain"), "SECRET", secret)); !strings.Contains(printed, `"phase":`) {
 		t.Errorf("the command that drains a node printed\n%s", printed)
 	}
@@ -103,6 +112,17 @@ func (m network) expectJWTAccepted(secret string) {
 	printed := m.run(read + `token=$(GOPUSH_JWT_HMAC_SECRET=` + secret + ` gopush token --config= --jwt --user 42 alice); ` + read)
 	if strings.Count(printed, `"ret":`) != 2 || strings.Count(printed, `"ret":0`) != 1 {
 		m.t.Errorf("without a token and with a JWT, a client gets\n%s", printed)
+	}
+}
+
+// expectErasureOfInbox checks that erasing a user deletes the messages in the user's inbox.
+func (m network) expectErasureOfInbox(apiKey string) {
+	m.t.Helper()
+	curl := "curl -fsS -H 'X-API-Key: " + apiKey + "' http://10.0.0.1:6970"
+	m.run(curl + "/v1/push/inbox:%237 -d private")
+	m.run(curl + "/v1/users/7 -X DELETE")
+	if left := m.run(curl + "/v1/keys/inbox:%237/messages"); strings.Contains(left, "private") {
+		m.t.Errorf("after the erasure, the user's inbox has %s", left)
 	}
 }
 

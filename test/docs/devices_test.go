@@ -335,8 +335,8 @@ func (s deviceSite) startCluster() (nodes []*testkit.Process) {
 	cert, key, _ := testkit.SelfSigned(s.t, s.t.TempDir(), net.IPv4(10, 0, 0, 9))
 	s.run(fmt.Sprintf("cat %q %q >push.pem", cert, key))
 	s.run(fmt.Sprintf("keytool -J-XX:TieredStopAtLevel=1 -importcert -noprompt -keystore trusted -storepass password -file %q", cert))
-	changes := strings.NewReplacer("/etc/haproxy/", "", "listen devices\n", "listen devices\n"+testkit.DocsBlock(s.t, fleetPage, "haproxy ports"))
-	s.write("haproxy.cfg", changes.Replace(testkit.DocsBlock(s.t, devicesPage, "haproxy balancer")))
+	changes := strings.NewReplacer("/etc/haproxy/", "", "listen clients\n", "listen clients\n"+testkit.DocsBlock(s.t, fleetPage, "haproxy ports"))
+	s.write("haproxy.cfg", changes.Replace(testkit.DocsBlock(s.t, clusterPage, "haproxy balancer")))
 	testkit.StartProcess(s.t, s.command(haproxy, "-db", "-n", "100", "-f", "haproxy.cfg"))
 	s.awaitOutput("curl -s http://10.0.0.9:6970/v1/me || true", "api_key_missing")
 
