@@ -121,6 +121,15 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
+func TestLastEventIDOfOtherKeysIsRefusedWithItsRemedy(t *testing.T) {
+	t.Parallel()
+	r := httptest.NewRequest(http.MethodGet, "/v1/sub?key=a&key=b&key=c", nil)
+	r.Header.Set("Last-Event-ID", "1-0,2-0")
+	if _, err := parse(r, 50, 7); err == nil || !strings.Contains(err.Error(), "the last event's ID has 2 parts") {
+		t.Errorf("parse() = %v, want an error about the last event's ID", err)
+	}
+}
+
 // A temporarily rejected browser gets the retry time. It also gets an event ID with the position
 // that it asked for, so that it sends this position again when it reconnects.
 func TestRejectedBrowserGetsRetryTime(t *testing.T) {
