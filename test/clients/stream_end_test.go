@@ -66,17 +66,21 @@ func TestPostponedEventStreamDoesNotLookComplete(t *testing.T) {
 	})
 }
 
-func TestOnlyEventStreamsOverHTTP11HaveChunks(t *testing.T) {
+func TestOnlyDirectEventStreamsOverHTTP11HaveChunks(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartNode(t)
+	n := testkit.StartNode(t, "--public-without-auth")
 	n.Push("k", "1", "")
+	const events = "GET /v1/sub/k?after=0 HTTP/1.1\r\nHost: node\r\nAccept: text/event-stream\r\n"
 	const poll = `{"subscriptions":[{"keys":["k"],"after":["0"]}],"poll":true}`
 
 	for _, tt := range []struct {
 		name, request string
 		isChunked     bool
 	}{
-		{"events", "GET /v1/sub/k?after=0 HTTP/1.1\r\nHost: node\r\nAccept: text/event-stream\r\n\r\n", true},
+		{"events", events + "\r\n", true},
+		{"nginx", events + "X-Forwarded-For: 192.0.2.1\r\n\r\n", false},
+		{"Envoy", events + "x-forwarded-proto: http\r\n\r\n", false},
+		{"a CDN", events + "Via: 1.1 cdn\r\n\r\n", false},
 		{"HTTP/1.0", "GET /v1/sub/k?after=0 HTTP/1.0\r\nAccept: text/event-stream\r\n\r\n", false},
 		{"JSON lines", "GET /v1/sub/k?after=0 HTTP/1.1\r\nHost: node\r\n\r\n", false},
 	} {

@@ -2,6 +2,9 @@ package clients
 
 import (
 	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -73,4 +76,67 @@ func (s proxiedStream) outliveTimeouts(t *testing.T) {
 			pings++
 		}
 	}
+}
+
+// At its default level, nginx logs a response that ends irregularly, together with its URL.
+func TestEndOfAStreamLeavesNoTokenInTheLogOfNginx(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "nginx")
+	for name, end := range map[string]func(*testkit.Node){
+		"crash":    (*testkit.Node).Kill,
+		"drain":    func(n *testkit.Node) { n.DrainAndWait() },
+		"sign-out": func(n *testkit.Node) { testkit.DoHTTP(n.T, "DELETE", n.AdminURL("/v1/users/42/tokens"), "") },
+		"stop": func(n *testkit.Node) {
+			if err := n.Stop(); err != nil {
+				n.T.Error(err)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := testkit.StartNode(t, "--auth", "token", "--jwt.hmac-secret", testkit.JWTSecret, "--namespace", `[{"prefix":"","subscribe":"users"}]`)
+			testkit.DoHTTP(t, "PUT", n.AdminURL("/v1/stream/answer"), "", "Content-Type", "text/plain")
+			addr, log := startNginxWithDefaultLog(t, n)
+			token := testkit.SignCentrifuge(t, testkit.JWTSecret, "", time.Hour)
+			open := func(path, accept string) *testkit.HTTPStream {
+				return testkit.OpenStream(t, addr, strings.Replace(path, "TOKEN", token, 1), "Accept", accept)
+			}
+			connect := url.QueryEscape(`{"id":1,"connect":{"token":"TOKEN"}}`)
+			streams := []*testkit.HTTPStream{
+				open("/v1/sub/k?token=TOKEN", "*/*"),
+				open("/v1/sub/k?token=TOKEN", testkit.EventStreamType),
+				open("/v1/sub/k?token=TOKEN&bare=1", testkit.EventStreamType),
+				open("/v1/sub?key=k&key=other&token=TOKEN", testkit.EventStreamType),
+				open("/v1/stream/answer?offset=-1&live=sse&token=TOKEN", testkit.EventStreamType),
+				open("/connection/sse?cf_connect="+connect, testkit.EventStreamType),
+			}
+			testkit.Eventually(t, "the Centrifuge client has connected", func() bool { return strings.Contains(streams[5].Line(), `"connect"`) })
+
+			end(n)
+			if name == "drain" { // The node postpones this subscription.
+				streams = append(streams, open("/v1/sub/k?token=TOKEN", testkit.EventStreamType))
+			}
+			for i, s := range streams {
+				for s.Lines.Scan() {
+				}
+				if err := s.Lines.Err(); err != nil {
+					t.Errorf("stream %d ends with the error %v", i, err)
+				}
+			}
+			if logged, err := os.ReadFile(log); err != nil || strings.Contains(string(logged), token) {
+				t.Errorf("the error log of nginx has a token, or cannot be read: %v\n%s", err, logged)
+			}
+		})
+	}
+}
+
+// startNginxWithDefaultLog runs the manual's sample without its line error_log. It returns the
+// proxy's address and the file of its error log.
+func startNginxWithDefaultLog(t *testing.T, n *testkit.Node) (addr, log string) {
+	t.Helper()
+	dir := t.TempDir()
+	addr = testenv.FreeAddress(t)
+	changes := strings.NewReplacer("443 ssl http2", addr, "ssl_certificate", "#", "error_log", "#", "/var/log/nginx", dir, "127.0.0.1:6969", n.Public[0])
+	testkit.RunNginx(t, dir, changes.Replace(testkit.DocsBlock(t, "docs/operate/https.md", "nginx proxy")), addr)
+	return addr, filepath.Join(dir, "main.log")
 }
