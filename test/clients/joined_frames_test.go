@@ -26,11 +26,31 @@ func TestFramesAreJoinedOnlyForClientsThatKeepTheirOrder(t *testing.T) {
 		agent, connect string
 		joins          bool
 	}{
+		// These clients are centrifuge-js outside a browser, or may be.
+		{"", `{"name":"js"}`, false}, // the package ws
+		{"", `{"name":"moderation"}`, false},
 		{"node", `{"name":"js"}`, false},
+		{"node", `{"name":"moderation"}`, false},
+		{"Bun/1.3.0", `{"name":"moderation"}`, false},
 		{"okhttp/4.12.0", `{"name":"js"}`, false}, // React Native
+		{"okhttp/4.12.0", `{"name":"shop"}`, false},
+
 		{"Mozilla/5.0", `{"name":"js"}`, true},
+		{"Mozilla/5.0", `{"name":"shop"}`, true},
 		{"node", `{"name":"js","data":{"gopush_inbox":true}}`, true}, // gopush's own SDK
-		{"Python/3.14 websockets/15.0", `{"name":"python"}`, true},
+
+		// The other SDKs send these names by default.
+		{"", `{"name":"csharp"}`, true},
+		{"", `{"name":"dart"}`, true},
+		{"", `{"name":"go"}`, true},
+		{"", `{"name":"java"}`, true},
+		{"", `{"name":"python"}`, true},
+		{"", `{"name":"swift"}`, true},
+		{"", `{}`, true},
+
+		{"Dart/3.9 (dart:io)", `{"name":"shop"}`, true},
+		{"Go-http-client/1.1", `{"name":"shop"}`, true},
+		{"Python/3.14 websockets/15.0", `{"name":"shop"}`, true},
 	} {
 		t.Run(test.agent+test.connect, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), testkit.WaitTimeout)
