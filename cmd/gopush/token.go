@@ -85,7 +85,7 @@ func (t *tokenCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) er
 		return err
 	}
 	if t.Revoke {
-		return t.addAdvice(ctx, t.revoke(ctx, publisher, app.Stdout))
+		return t.addAdvice(ctx, t.revoke(ctx, publisher, app))
 	}
 	token, err := t.create(ctx, publisher)
 	if err != nil {
@@ -112,7 +112,7 @@ func (t *tokenCmd) isQuiet(app *kong.Kong) bool {
 	return t.Quiet || !isTerminal(app.Stdout)
 }
 
-func (t *tokenCmd) revoke(ctx context.Context, publisher *client.Publisher, out io.Writer) (err error) {
+func (t *tokenCmd) revoke(ctx context.Context, publisher *client.Publisher, app *kong.Kong) (err error) {
 	var done client.Revocation
 	if t.Token == nil {
 		done, err = publisher.RevokeTokens(ctx, t.key)
@@ -127,7 +127,10 @@ func (t *tokenCmd) revoke(ctx context.Context, publisher *client.Publisher, out 
 			return fmt.Errorf("there is no such token: %w", err)
 		}
 	}
-	_, err = fmt.Fprintf(out, "revoked %s, disconnected %s\n", formatCount(done.Revoked, "token"), formatCount(done.Closed, "subscriber"))
+	if done.Incomplete {
+		fmt.Fprintln(app.Stderr, "gopush: another node has not answered, and may still serve its subscribers: repeat the command until this warning is gone")
+	}
+	_, err = fmt.Fprintf(app.Stdout, "revoked %s, disconnected %s\n", formatCount(done.Revoked, "token"), formatCount(done.Closed, "subscriber"))
 	return err
 }
 

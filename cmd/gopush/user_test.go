@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -33,6 +34,25 @@ func TestUserCommandsThatReachAllNodesPrintOneLine(t *testing.T) {
 	node := cannedNode{"DELETE /v1/users/42/connections": `{"closed":1}`, "DELETE /v1/users/42": `{"closed":1}`}
 	node.expect(t, "user disconnect 42", "closed 1 connection\n")
 	node.expect(t, "user erase 42", `erased user "42", closed 1 connection, deleted 0 positions`+"\n")
+}
+
+func TestCommandsThatEndAccessReportAMissingNode(t *testing.T) {
+	t.Parallel()
+	for command, request := range map[string]string{
+		"token k --revoke":   "DELETE /v1/keys/k/tokens",
+		"token k --revoke t": "DELETE /v1/keys/k/tokens",
+		"user disconnect 42": "DELETE /v1/users/42/connections",
+		"user revoke 42":     "DELETE /v1/users/42/tokens",
+		"user erase 42":      "DELETE /v1/users/42",
+	} {
+		for response, isReported := range map[string]bool{`{"closed":1}`: false, `{"closed":1,"missing":["old"]}`: true} {
+			var out strings.Builder
+			err := cannedNode{request: response}.run(t, command, &out)
+			if got := fmt.Sprint(out.String(), err); strings.Contains(got, " answer") != isReported {
+				t.Errorf("after %s, gopush %s printed %q; want a report of the node: %t", response, command, got, isReported)
+			}
+		}
+	}
 }
 
 func TestEraseWarnsOnlyOfCertainlyUnknownUser(t *testing.T) {

@@ -158,6 +158,27 @@ func (tc *tokenChecker) applyChecks(l *loop, id id, checks []tokenCheck) {
 	}
 }
 
+// CheckRegisteredTokens queues a check for each connection with a registered token, and does not
+// wait for the results. A node calls it when it may have missed a revocation.
+func (g *Gateway) CheckRegisteredTokens(ctx context.Context) {
+	g.loops.Count(ctx, func(l *loop, c *conn) (n, work int) {
+		if l.tokens.hasRegistered(l, c) {
+			l.tokens.QueueCheck(l, c)
+		}
+		return 0, c.numSubscriptions()
+	})
+}
+
+// hasRegistered reports whether a subscription of c has a registered token.
+func (tc *tokenChecker) hasRegistered(l *loop, c *conn) bool {
+	for s := range c.subscriptions() {
+		if tc.CredentialOf(l, c, s).IsRegistered() {
+			return true
+		}
+	}
+	return false
+}
+
 // EndWithdrawn ends the subscriptions for whose signer isWithdrawn returns true, and returns their
 // number. The event loops call isWithdrawn, so that function must not block.
 func (g *Gateway) EndWithdrawn(ctx context.Context, isWithdrawn func(message.Signer) bool) (ended int) {

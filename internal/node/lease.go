@@ -58,6 +58,7 @@ func (n *process) watchOverlap(lease *serving.Lease, hub *channel.Hub) {
 		HoldDepartures: func(wait time.Duration) { n.later.drain.holdDepartures(wait) },
 		CloseClients:   n.closeClients,
 		ReloadPages:    func() { n.later.notices.ReloadLocal() },
+		CheckTokens:    func(ctx context.Context) { n.later.gateway.CheckRegisteredTokens(ctx) },
 		Log:            partLogger(n.log, "cluster"),
 	}
 	n.tasks = append(n.tasks, func(ctx context.Context) { overlap.Run(ctx, oc) })

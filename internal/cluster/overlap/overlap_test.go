@@ -16,7 +16,7 @@ import (
 type process struct {
 	lastSeen                                             atomic.Pointer[time.Time]
 	hasSuccessor, isStoreDown, isOverlapping, hasClients atomic.Bool
-	resyncs, closes, holds, reloads                      atomic.Int64
+	resyncs, closes, holds, reloads, tokenChecks         atomic.Int64
 }
 
 func (p *process) EndOverlap(quietSince time.Time) bool {
@@ -42,6 +42,7 @@ func start(t *testing.T) *process {
 		HasClients:     p.hasClients.Load,
 		HoldDepartures: func(time.Duration) { p.holds.Add(1) },
 		ReloadPages:    func() { p.reloads.Add(1) },
+		CheckTokens:    func(context.Context) { p.tokenChecks.Add(1) },
 		CloseClients:   func(context.Context) { p.closes.Add(1) },
 	})
 	return p
@@ -70,6 +71,7 @@ func TestStoreIsPolledOnlyAroundAnOverlap(t *testing.T) {
 		p.isStoreDown.Store(false)
 		expectWithin(t, time.Hour, &p.resyncs, 1)
 		expectWithin(t, 0, &p.reloads, 1)
+		expectWithin(t, 0, &p.tokenChecks, 1)
 		if p.isOverlapping.Load() {
 			t.Error("the overlap has not ended after the last pass")
 		}
