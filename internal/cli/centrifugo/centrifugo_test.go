@@ -378,12 +378,35 @@ func TestLostRestrictionsAndInvalidValuesFail(t *testing.T) {
 	}
 }
 
+// Each value of the sample in turn becomes a reference to a variable with the same text.
+func TestEveryValueMayReferToAVariable(t *testing.T) {
+	t.Parallel()
+	sample := readSample(t, "config.toml")
+	want := importText(t, sample)
+	for _, value := range []string{
+		`"the key of the API"`, `"https://app.example.com"`, `"a secret with // and # and /* in it"`,
+		`"http://127.0.0.1:3000/publish"`, `"2s"`, `"5m"`, "true", "100",
+	} {
+		changed := strings.ReplaceAll(sample, value, `"${CENTRIFUGO_VAR_K}"`)
+		if changed == sample {
+			t.Fatalf("the sample lacks the value %s", value)
+		}
+		got := importText(t, changed, "CENTRIFUGO_VAR_K="+strings.Trim(value, `"`))
+		if got.TOML() != want.TOML() || !reflect.DeepEqual(got.Notes, want.Notes) {
+			t.Errorf("with a variable for %s, the failures are %v, the notes are %v, and the settings are\n%s", value, got.Failures, got.Notes, got.TOML())
+		}
+	}
+}
+
 func TestVariablesThatDoNotFitTheFileFail(t *testing.T) {
 	t.Parallel()
 	const header = "proxy_connect_endpoint: http://b\nproxy_static_http_headers: {a: '${CENTRIFUGO_VAR_K}'}"
 	for _, tt := range []struct{ text, variable, want string }{
 		{header, "", "refers to CENTRIFUGO_VAR_K"},
 		{header, "CENTRIFUGO_VAR_K=\xff", "refers to CENTRIFUGO_VAR_K"},
+		{"client.token.hmac_secret_key: ${CENTRIFUGO_VAR_K}", "", "refers to CENTRIFUGO_VAR_K"},
+		{"client.allowed_origins: ['https://${CENTRIFUGO_VAR_K}']", "", "refers to CENTRIFUGO_VAR_K"},
+		{"health.enabled: true", "CENTRIFUGO_HTTP_API_KEY=${CENTRIFUGO_VAR_K}", "refers to CENTRIFUGO_VAR_K"},
 		{"channel.namespaces: [{name: ab}]", `CENTRIFUGO_CHANNEL_NAMESPACES=[{"name": "cd"}]`, "mixes the two lists"},
 	} {
 		if failures := importText(t, tt.text, tt.variable).Failures; !strings.Contains(fmt.Sprint(failures), tt.want) {

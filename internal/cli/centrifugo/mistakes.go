@@ -52,10 +52,7 @@ func (o *options) checkSections(ofOtherVersion []string) {
 // reportPlaceholders notes the values that a deployment tool would have replaced.
 func (o *options) reportPlaceholders() {
 	for _, found := range o.all {
-		text := fmt.Sprint(found.value)
-		if strings.HasSuffix(strings.ToLower(found.name), "_headers") {
-			text = reference.ReplaceAllString(text, "") // The import replaces these itself.
-		}
+		text := reference.ReplaceAllString(fmt.Sprint(found.value), "") // The import replaces these itself.
 		// The options in a list of tables are checked one by one.
 		if found.isRead && !strings.HasPrefix(text, "[map[") && placeholder.MatchString(text) {
 			o.note("The value seems to have a placeholder, such as ${NAME}, which neither the import nor gopush replaces. "+

@@ -30,7 +30,7 @@ type options struct {
 	byVariable map[string]*option // in version 6, the environment variables by name
 	paths      map[*option]string
 	sought     []string // the paths that the translation has looked for
-	// custom holds the variables CENTRIFUGO_VAR_…, to which the values of headers may refer.
+	// custom holds the variables CENTRIFUGO_VAR_…, to which values may refer.
 	custom map[string]string
 }
 
