@@ -37,7 +37,7 @@ func TestWhy(t *testing.T) {
 			p := n.SubscribeFrom("127.0.0.2", "delivered", "", "")
 			id := n.PushID("delivered", "a secret", "")
 			p.Next()
-			n.ExpectWhy("delivered", id, "delivered", "pushed and stored for 7 days", "sent to 127.0.0.2:", "acknowledged")
+			n.ExpectWhy("delivered", id, "delivered", "pushed and stored for 7 days", "127.0.0.2:", "; sent at an unrecorded time, acknowledged")
 			n.ExpectWhy("delivered", numericID(t, id), "delivered")
 		},
 		"late, offline": func(t *testing.T, n *testkit.Node) {
@@ -130,7 +130,7 @@ func TestWhyOfLostNetwork(t *testing.T) {
 	n.ExpectWhy("k", id, "unconfirmed", "the client had lost its network", "sent again when the client returns")
 	testkit.WaitOut(t, lateDelay)
 	n.SubscribeFrom("127.0.0.3", "k", "", numericID(t, first)).Next()
-	n.ExpectWhy("k", id, "late", "It was sent at once, but the client had lost its network", "not acknowledged: the last", "received it, acknowledged")
+	n.ExpectWhy("k", id, "late", "It was sent on an earlier connection, but the client had lost its network", "not acknowledged: the last", "received it, acknowledged")
 }
 
 // A client whose token was revoked is refused, and /v1/why reports that.
@@ -206,7 +206,7 @@ func TestWhyCommand(t *testing.T) {
 		want string
 	}{
 		{[]string{key, id}, 0, "Delivered. The client was connected"},
-		{[]string{key, numericID(t, id)}, 0, "sent to 127.0.0.2:"},
+		{[]string{key, numericID(t, id)}, 0, "; sent at an unrecorded time"},
 		{[]string{key}, 0, id},
 		{[]string{key, id, "--json"}, 0, `"outcome":"delivered"`},
 		{[]string{"other", waiting}, 1, "No client has subscribed to this key."},

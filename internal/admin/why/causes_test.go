@@ -228,7 +228,7 @@ func TestAnswerSaysOnlyWhatTheFactsShow(t *testing.T) {
 		},
 		"the program has stopped, then is back": {
 			tabs: tabs{closed(bob, second, "failed"), resumed(2*hour+second, m1)}, change: func(f *why.Facts) { f.Now = afterNoon(3 * hour) },
-			outcome: why.Late, want: "2 h late. It was sent at once, but the client's program had stopped.", unwanted: "may also have arrived",
+			outcome: why.Late, want: "2 h late. It was sent on an earlier connection, but the client's program had stopped.", unwanted: "may also have arrived",
 		},
 		"two users are late": {
 			tabs:    tabs{offline, closed(tab("carol", -minute, m0), -second, "failed"), back("carol", 7, m0, m1), resumed(2*minute, m1)},

@@ -140,13 +140,16 @@ func (f *Facts) connectionRole(m *target, d *delivery, r *records.Record) Event 
 	if r.Device != "" {
 		how = fmt.Sprintf("(%s, %s, device %q)", protocolName(r.Protocol), r.Node, r.Device)
 	}
-	at, text := m.pushed, "sent to "+name+" "+how
 	if m.wasPushedBefore(r) {
-		at, text = r.Began, name+" connected "+how
-	} else if r.Sent < m.id && !wasKilled(r) {
-		text = name + " was connected " + how
+		return Event{r.Began, r.Node, name + " connected " + how + f.describeProgress(m, d, r)}
 	}
-	return Event{at, r.Node, text + f.describeProgress(m, d, r)}
+
+	// The event has the time of the push. A record does not say when each message was sent.
+	text := name + " was connected " + how
+	if r.Sent >= m.id {
+		text += "; sent at an unrecorded time"
+	}
+	return Event{m.pushed, r.Node, text + f.describeProgress(m, d, r)}
 }
 
 // describeProgress returns a phrase that says how far the message got on the connection r.

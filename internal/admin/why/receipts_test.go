@@ -219,7 +219,7 @@ func TestExplainListsEachDevice(t *testing.T) {
 		f.Records = append(f.Records, onDevice(tab("bob", -time.Minute, m1), device))
 		f.Positions = append(f.Positions, position("bob", device, m1))
 	}
-	if got := describe(f.Explain(m1)); strings.Count(got, `sent to user "bob"`) != 3 {
+	if got := describe(f.Explain(m1)); strings.Count(got, "; sent at an unrecorded time") != 3 {
 		t.Errorf("the answer does not have one line for each of 3 devices:\n%s", got)
 	}
 }

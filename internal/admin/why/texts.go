@@ -24,6 +24,10 @@ const (
 	adviceSendLastID  = "Make the client send the ID of its last message when it reconnects. It then receives the messages that it missed."
 )
 
+// whyDraining lists the cases in which a node tells its clients to reconnect. Their records have the
+// same reason.
+const whyDraining = "was stopped, drained or replaced, or had lost its store"
+
 var causes = map[string]cause{
 	"peer_closed":              {"the client closed it", "the client closed its connection before it had acknowledged the message", ""},
 	"unsubscribed":             {"the client unsubscribed", "the client unsubscribed before it had acknowledged the message", ""},
@@ -34,7 +38,7 @@ var causes = map[string]cause{
 	"max_memory":               {"the client did not read fast enough, and the node was short of memory", "the client did not read fast enough", adviceSlowClient},
 	"kicked":                   {"disconnected by the backend or an administrator, or its token was revoked", "its connection was closed by the backend or an administrator, or its token was revoked", ""},
 	records.Disconnected:       {"the backend disconnected its user, or revoked the user's tokens", "the backend had disconnected its user, or revoked the user's tokens", ""},
-	"draining":                 {"the node was drained", "its node was drained", ""},
+	"draining":                 {"the node " + whyDraining, "its node " + whyDraining, ""},
 	"shutdown":                 {"the node was stopped", "its node was stopped", ""},
 	"killed":                   {"the node was killed", "its node was killed", ""},
 	"token_refused":            {"its token was wrong, expired or revoked", "its token was wrong, expired or revoked", adviceNewToken},

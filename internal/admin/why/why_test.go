@@ -54,7 +54,7 @@ func TestExplain(t *testing.T) {
 	}{
 		"connected and acknowledged": {func(f *why.Facts) {
 			f.Records = []records.Record{newRecord(-time.Minute, func(r *records.Record) { r.Sent = m1 })}
-		}, why.Delivered, []string{"Delivered.", "sent to 198.51.100.23:51922 (WebSocket, n1), acknowledged by the client's machine", "pushed and stored for 7 days"}},
+		}, why.Delivered, []string{"Delivered.", "198.51.100.23:51922 was connected (WebSocket, n1); sent at an unrecorded time, acknowledged by the client's machine", "pushed and stored for 7 days"}},
 		"subscribed just after the push": {func(f *why.Facts) {
 			f.Records = []records.Record{newRecord(100*time.Millisecond, func(r *records.Record) { r.After, r.Sent = m0, m1 })}
 		}, why.Delivered, []string{"Delivered. The client subscribed just after the push"}},
@@ -80,7 +80,7 @@ func TestExplain(t *testing.T) {
 				}),
 			}
 		}, why.Late, []string{
-			"Delivered 4 min 11 s late. It was sent at once, but the client had lost its network. When it returned, it was refused", "the last 412 B",
+			"Delivered 4 min 11 s late. It was sent on an earlier connection, but the client had lost its network. When it returned, it was refused", "the last 412 B",
 			"198.51.100.23:51922 closed: no heartbeat came", "203.0.113.80:40112 refused (n2)", "203.0.113.80:40388 connected (WebSocket, n3), received it, acknowledged",
 		}},
 		"offline": {func(f *why.Facts) {
