@@ -25,10 +25,13 @@ export function bytes(n) {
 }
 
 // The node's clock is what counts: its times are compared with it. The browser's may differ.
-// Answers take a while, so the one that was quickest tells the difference best.
-let ahead = -Infinity;
-export const setClock = time => { ahead = Math.max(ahead, Date.parse(time) - Date.now()); };
-export const now = () => Date.now() + (ahead === -Infinity ? 0 : ahead);
+// Responses take a while, so the quickest one tells the difference best. Only the last few count, because either clock may be set.
+let leads = [], guessedLead = 0;
+export const setClock = time => { leads = [...leads.slice(-4), Date.parse(time) - Date.now()]; };
+export const now = () => Date.now() + (leads.length ? Math.max(...leads) : guessedLead);
+
+// guessClock takes the header Date of a response, which counts until the node has reported its exact time.
+export const guessClock = date => { guessedLead = Date.parse(date) - Date.now() || 0; };
 
 // time accepts what the API answers: a date as text. The zero time of Go means that there is none.
 export const time = text => text && !text.startsWith("0001") ? Date.parse(text) : null;
@@ -94,3 +97,10 @@ export function isAddress(text) {
 
 // quoted returns text as one word of a shell.
 export const quoted = text => /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+
+// commandOf returns a command of gopush without its empty operands and flags. An operand that looks like a flag must follow "--".
+export function commandOf(name, operands, flags = {}) {
+  const words = operands.filter(Boolean).map(quoted);
+  const options = Object.entries(flags).filter(([, value]) => value).map(([flag, value]) => value === true ? `--${flag}` : `--${flag}${value.startsWith("-") ? "=" : " "}${quoted(value)}`);
+  return ["gopush", name, ...operands.some(text => text?.startsWith("-")) ? [...options, "--", ...words] : [...words, ...options]].join(" ");
+}
