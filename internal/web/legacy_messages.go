@@ -23,15 +23,10 @@ type LegacyMessages interface {
 }
 
 // mergeLegacyMessages merges messages from gopush-cluster into a page of this node's messages,
-// without duplicates. It adds only messages whose IDs are in the page's range, which starts at the
-// parameter "from" and ends at the page's last ID. If the page is empty, this node has no more
-// messages, and the range ends at the parameter to.
+// without duplicates. It adds only messages whose IDs are in the page's range, from <= ID <= to.
 func mergeLegacyMessages(page, legacy []message.Message, from, to int64) []message.Message {
 	if len(legacy) == 0 {
 		return page
-	}
-	if len(page) > 0 {
-		to = page[len(page)-1].ID
 	}
 	all := slices.Clone(page)
 	for _, m := range legacy {

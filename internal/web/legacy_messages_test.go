@@ -30,7 +30,11 @@ func TestMergeLegacyMessages(t *testing.T) {
 			for _, id := range row.remote {
 				legacy = append(legacy, message.Message{ID: id})
 			}
-			page = mergeLegacyMessages(page, legacy, from, 60)
+			to := int64(60)
+			if len(page) == 2 {
+				to = page[1].ID
+			}
+			page = mergeLegacyMessages(page, legacy, from, to)
 			if len(page) == 0 {
 				break
 			}

@@ -245,9 +245,8 @@ func TestLongHistoryIsPaddedIfMessageExpires(t *testing.T) {
 	t.Parallel()
 	n, p := nodeWithLongHistory(t)
 	n.keys.beforeRange = func(reads int) {
-		// The first four reads from the store computed the Content-Length: one for each of the
-		// three messages, and one that found no more.
-		if reads == 5 {
+		// The first three reads from the store computed the Content-Length, one for each message.
+		if reads == 4 {
 			n.keys.Delete(t.Context(), "k1", firstID)
 			n.keys.put(t, "k1", `"new"`)
 		}
