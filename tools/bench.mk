@@ -7,19 +7,10 @@ RUNS  ?= 0
 # The default is the release with which the tests check compatibility.
 RELEASE ?= $(firstword $(RELEASES))
 
-.PHONY: bench measure grow bench-peers bench-million bench-release bench-width bench-sizes bench-app bench-tls bench-pages bench-room bench-room-release bench-sdks bench-render peers-deps
+.PHONY: bench grow bench-peers bench-million bench-release bench-width bench-sizes bench-app bench-tls bench-pages bench-room bench-room-release bench-sdks bench-render peers-deps
 
 bench: ## Run every benchmark COUNT times (default 10); compare two outputs with benchstat
 	$(GO) test -run '^$$' -bench . -benchmem -count $(COUNT) $(PKG)
-
-measure: build bin/gopush-bench bin/floor ## Run the main loads of gopush-bench on a single node (about 10 minutes)
-	bin/gopush-bench broadcast --runs 5 --subject floor,gopush --protocol tcp,ws
-	bin/gopush-bench unicast --runs 5
-	bin/gopush-bench unicast --runs 5 -n 64 -p 64 --expire 3600
-	bin/gopush-bench mixed
-	bin/gopush-bench resume
-	bin/gopush-bench connect --subject floor,gopush --protocol tcp,ws
-	bin/gopush-bench idle --protocol tcp,ws
 
 USERS ?= 10000
 grow: build bin/appload ## Measure the size of each store with USERS users (default 10000; about 2 minutes)
@@ -78,7 +69,7 @@ bench-sdks: build bin/sdks bin/python-bench bin/peers ## Compare the SDKs with g
 bench-render: bin/peers ## Write the tables of the benchmarks, and the README's table and picture, from bench/results
 	bin/peers render
 
-peers-deps: bin/floor bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy ## Install the servers that bench-peers compares with a node
+peers-deps: bin/nats-server bin/centrifuge bin/durable-streams-reference bin/durable-streams-caddy ## Install the servers that bench-peers compares with a node
 	@sh tools/deps.sh peers
 
 bin/gopush-bench: FORCE
@@ -118,6 +109,3 @@ bin/mercure: | bin
 
 bin/gopush-release: FORCE | bin
 	GO="$(GO)" sh tools/build-commit.sh '$(RELEASE)' $@
-
-bin/floor: bench/floor.c | bin
-	$(CC) -O2 -Wall -Wextra -o $@ $<

@@ -35,7 +35,7 @@ need() {
 
 # needServers lists the servers that both the tests and the benchmarks need.
 needServers() {
-	need "C compiler for the race detector and the baseline of benchmarks" gcc cc gcc clang
+	need "C compiler for the race detector" gcc cc gcc clang
 	need "store of a cluster, reference for Redis clients, and peer in benchmarks" redis-server redis-server
 	need "proxy in front of a node, and peer in benchmarks" nginx nginx
 	need "peer in benchmarks" libnginx-mod-nchan /usr/lib/nginx/modules/ngx_nchan_module.so

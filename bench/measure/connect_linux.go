@@ -21,7 +21,7 @@ func Connect(ctx context.Context, cfg ConnectConfig) (*ConnectReport, error) {
 }
 
 func (cfg *ConnectConfig) run(ctx context.Context, s subject, runName string) (run ConnectRun, err error) {
-	t, err := cfg.newTrial(ctx, s, idleLayout(s, cfg.Connections))
+	t, err := cfg.newTrial(ctx, s, idleLayout(cfg.Connections))
 	if err != nil {
 		return run, err
 	}
@@ -46,15 +46,10 @@ func (cfg *ConnectConfig) run(ctx context.Context, s subject, runName string) (r
 }
 
 // idleLayout returns the layout for connections that receive almost no messages. Each connection
-// has its own key, unless the subject does not support keys.
-func idleLayout(s subject, connections int) layout {
+// has its own key.
+func idleLayout(connections int) layout {
 	const limit = 500 // maximum number of messages per request
-	l := layout{connections: connections, shared: isKeyless(s), keys: connections, publishers: 1, size: MinPayload}
-	if l.shared {
-		l.keys = 1
-	}
-	l.batch = min(limit, l.keys)
-	return l
+	return layout{connections: connections, keys: connections, publishers: 1, size: MinPayload, batch: min(limit, connections)}
 }
 
 // pushToEachConnection pushes one message to each connection to check that it is still subscribed.

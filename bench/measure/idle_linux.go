@@ -34,7 +34,7 @@ func Idle(ctx context.Context, cfg IdleConfig) (*IdleReport, error) {
 }
 
 func (cfg *IdleConfig) run(ctx context.Context, s subject, runName string) (run IdleRun, err error) {
-	t, err := cfg.newTrial(ctx, s, idleLayout(s, cfg.Steps[len(cfg.Steps)-1]))
+	t, err := cfg.newTrial(ctx, s, idleLayout(cfg.Steps[len(cfg.Steps)-1]))
 	if err != nil {
 		return run, err
 	}

@@ -54,9 +54,7 @@ type LoadRun struct {
 	// server CPU time per delivery in microseconds, including the handling of the push
 	CPUPerDelivery float64 `json:"cpu_us_per_delivery"`
 	// CPUPerDelivery plus the CPU time of Redis or PostgreSQL, if Config.Store names one
-	CPUWithStore float64 `json:"cpu_us_per_delivery_with_store"`
-	// CPUPerDelivery divided by that of the preceding baseline run
-	BaselineRatio     float64 `json:"cpu_by_floor,omitempty"`
+	CPUWithStore      float64 `json:"cpu_us_per_delivery_with_store"`
 	MessagesPerSecond float64 `json:"messages_per_second"`
 	// number of messages that arrived, summed over all connections
 	Deliveries       int     `json:"deliveries"`
@@ -102,25 +100,11 @@ func (cfg *LoadConfig) report(runs []LoadRun) *LoadReport {
 		Rate: cfg.Rate, Churn: cfg.Churn, AwaySeconds: cfg.OfflineTime.Seconds(),
 		Runs: runs,
 	}
-	setBaselineRatios(runs)
 	for _, run := range runs {
 		r.Tally.add(run.Tally)
 		r.ReadBack.add(run.ReadBack)
 	}
 	return r
-}
-
-// setBaselineRatios sets BaselineRatio of each run, relative to the preceding baseline run.
-func setBaselineRatios(runs []LoadRun) {
-	base := 0.0
-	for i := range runs {
-		if runs[i].Subject == baselineName {
-			base = runs[i].CPUPerDelivery
-		}
-		if base > 0 {
-			runs[i].BaselineRatio = runs[i].CPUPerDelivery / base
-		}
-	}
 }
 
 // WriteTable writes the report as a human-readable table.
@@ -184,9 +168,6 @@ func (r *LoadReport) columns() []column[LoadRun] {
 		{"switches/delivery", "%.3f", func(run LoadRun) float64 { return divide(run.Cost.Switches, float64(run.Deliveries)) }},
 		{"allocs/delivery", "%.4g", func(run LoadRun) float64 { return divide(run.Cost.Allocs, float64(run.Deliveries)) }},
 		{"RSS MiB", "%.1f", func(run LoadRun) float64 { return run.Cost.RSS / (1 << 20) }},
-	}
-	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.BaselineRatio > 0 }) {
-		columns = slices.Insert(columns, 1, column[LoadRun]{"× floor", "%.2f", func(run LoadRun) float64 { return run.BaselineRatio }})
 	}
 	if slices.ContainsFunc(r.Runs, func(run LoadRun) bool { return run.CPUWithStore > run.CPUPerDelivery }) {
 		columns = append(columns, column[LoadRun]{"µs with the store", "%.2f", func(run LoadRun) float64 { return run.CPUWithStore }})

@@ -45,8 +45,7 @@ type Target struct {
 
 // Config holds the settings that all measurements share.
 type Config struct {
-	Subjects  []string      // servers to measure in turn, such as "gopush tcp" or "floor"
-	Baseline  string        // path of the program built from bench/floor.c, for the subject "floor"
+	Subjects  []string      // servers to measure in turn, such as "gopush tcp" or "redis"
 	Binary    string        // path of gopush
 	Worker    string        // path of a program whose command "worker" calls RunWorker
 	Other     string        // path of a second gopush binary, for subjects such as "other tcp"

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// process is a running server under measurement: a node, a cluster, a peer or the baseline.
+// process is a running server under measurement: a node, a cluster or a peer.
 type process struct {
 	Target              // the server or cluster node that receives the pushes
 	nodes      []Target // all nodes of a cluster, starting with the owner of all keys

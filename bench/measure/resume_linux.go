@@ -27,7 +27,7 @@ func (cfg *ResumeConfig) run(ctx context.Context, s subject, runName string) (ru
 	}
 
 	const hour = 3600
-	l := idleLayout(s, cfg.Connections)
+	l := idleLayout(cfg.Connections)
 	l.size, l.expire, l.maxStored = cfg.Size, hour, cfg.Backlog+2
 	t, err := cfg.newTrial(ctx, s, l)
 	if err != nil {

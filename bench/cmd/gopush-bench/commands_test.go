@@ -51,7 +51,7 @@ func TestSubjectsCombineServersAndProtocols(t *testing.T) {
 		want      string
 	}{
 		{[]string{"gopush", "redis", "nats"}, []measure.Protocol{measure.TCP}, "gopush tcp, redis, nats"},
-		{[]string{"floor", "gopush"}, []measure.Protocol{measure.TCP, measure.WebSocket}, "floor, gopush tcp, gopush ws"},
+		{[]string{"nats", "gopush"}, []measure.Protocol{measure.TCP, measure.WebSocket}, "nats, gopush tcp, gopush ws"},
 		{[]string{"gopush", "redis"}, []measure.Protocol{measure.Redis}, "gopush redis, redis"},
 		{[]string{"redis", "gopush"}, []measure.Protocol{measure.Streams}, "redis streams, gopush streams"},
 		{[]string{"redis"}, []measure.Protocol{measure.Redis, measure.Streams}, "redis, redis streams"},

@@ -51,7 +51,7 @@ type connectCmd struct {
 func (*connectCmd) Help() string {
 	return `CPU time and latency cover both accepting the connection and subscribing. With --rate, latency counts from the time for which the connection was scheduled. At the end, one message is pushed to each connection to verify that all of them are subscribed.
 
-    gopush-bench connect --protocol tcp,ws --subject floor,gopush
+    gopush-bench connect --protocol tcp,ws --subject gopush,redis
     gopush-bench connect -n 15000 --rate 5000
 `
 }

@@ -48,7 +48,7 @@ type broadcastCmd struct {
 func (*broadcastCmd) Help() string {
 	return `One publisher pushes to one key, to which all connections subscribe. With a window above 1, or with several messages per write (--batch), a server can combine the messages for a connection into one write. The column messages/read shows this effect.
 
-    gopush-bench broadcast --subject floor,gopush --runs 5
+    gopush-bench broadcast --subject gopush,redis --runs 5
     gopush-bench broadcast -n 2000 -m 400 --window 8
     gopush-bench broadcast -n 2000 -m 3200 --window 128 --batch 16
     gopush-bench broadcast -n 2000 -m 500 --rate 50
