@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
-	"gopush/internal/testkit/server"
 )
 
 // initFlags runs "gopush init", and returns the flags for a node with these settings, with the text
@@ -18,12 +17,6 @@ import (
 func initFlags(t *testing.T, before, after string) []string {
 	t.Helper()
 	return initFlagsOf(t, testkit.BinaryPath(), before, after)
-}
-
-// releasedInitFlags is like initFlags for the settings of 0.6.0, which declare each category.
-func releasedInitFlags(t *testing.T) []string {
-	t.Helper()
-	return initFlagsOf(t, server.Release(t, "0.6.0"), "", "")
 }
 
 func initFlagsOf(t *testing.T, binary, before, after string) []string {
@@ -51,10 +44,15 @@ func startInboxNode(t *testing.T, flags ...string) phoneNode {
 	return phoneNode{testkit.StartNode(t, slices.Concat(initFlags(t, "", ""), s.Flags(), flags)...), s}
 }
 
-func startReleasedInboxNode(t *testing.T, flags ...string) phoneNode {
+// startReleasedInboxNode starts a node with the namespaces that "gopush init" wrote in 0.6.0, which
+// declare each category.
+func startReleasedInboxNode(t *testing.T) phoneNode {
 	t.Helper()
-	s := testkit.StartPhoneServices(t)
-	return phoneNode{testkit.StartNode(t, slices.Concat(releasedInitFlags(t), s.Flags(), flags)...), s}
+	return startInboxNode(t,
+		"--namespace", `{"prefix":"inbox:","inbox":true,"require_owner":true,"expire":"90d","wake_after":"1s"}`,
+		"--namespace", `{"prefix":"inbox:likes#"}`,
+		"--namespace", `{"prefix":"inbox:comments#"}`,
+		"--namespace", `{"prefix":"news:","inbox":true,"subscribe":"users","expire":"90d","wake_after":"1s"}`)
 }
 
 // awaitScreen waits until a phone shows exactly the given sorted texts.
