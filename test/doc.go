@@ -24,6 +24,5 @@
 //
 // The folder proof checks the guarantees under injected faults, and simulation does so in simulated
 // time. The folder repository checks the rules for imports, comments and the manual's links. The
-// command runner selects the packages of each stage of the checks and prints their results. The
 // command mutation measures whether the tests notice a missing condition in the product.
 package test

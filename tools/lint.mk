@@ -5,17 +5,17 @@ TOOL := $(GO) tool -modfile=tools/go.mod
 # These packages have files with the build tag "proof".
 PROOF := ./internal/base/promise ./internal/channel ./internal/node ./internal/testkit/fault
 
-lint: runner ## Build the website, check the formatting, and run go vet, staticcheck, Prettier, ESLint, tsc, Ruff, mypy and the checks of the npm package
-	@$(MAKE) --no-print-directory -k -j3 OVERLAP=1 stage-lint-format stage-lint-staticcheck stage-lint-site stage-lint-package stage-lint-python
+lint: ## Build the website, check the formatting, and run go vet, staticcheck, Prettier, ESLint, tsc, Ruff, mypy and the checks of the npm package
+	@$(MAKE) --no-print-directory -k -j3 OVERLAP=1 lint-format lint-vet lint-staticcheck lint-site lint-js lint-package lint-python
 
-# Most linters use one core, so their stages overlap as far as these rules allow.
+# Most linters use one core, so they overlap as far as these rules allow.
 ifdef OVERLAP
-stage-lint-staticcheck: stage-lint-vet
+lint-staticcheck: lint-vet
 # gofumpt walks the folders that npm fills.
-stage-lint-deps: stage-lint-format
-stage-lint-site stage-lint-js stage-lint-python: stage-lint-deps
-# Packing the npm package deletes and rebuilds the files that this stage reads.
-stage-lint-package: stage-lint-js
+lint-deps: lint-format
+docs: lint-deps
+# Packing the npm package deletes and rebuilds the files that these linters read.
+lint-package: lint-js
 endif
 
 .PHONY: lint lint-format lint-vet lint-systems lint-staticcheck lint-deps lint-site lint-js lint-package lint-python

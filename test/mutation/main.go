@@ -106,7 +106,7 @@ func (o *options) plan(ctx context.Context, b *build) (drawn []condition, suites
 		return o.choose(b.conditions, cmp.Or(o.count, 20)), elementSuites, err
 	}
 
-	ciList, err := os.ReadFile("test/runner/ci.txt")
+	ciList, err := os.ReadFile("test/ci.txt")
 	if err != nil {
 		return nil, nil, err
 	}

@@ -33,9 +33,9 @@ func (c condition) folder() string { return path.Dir(c.place) }
 
 // withoutSwitches has the packages whose tests build their own programs, or run none of the
 // product.
-var withoutSwitches = []string{"test/mutation", "test/proof", "test/repository", "test/runner", "test/simulation", "internal/testkit"}
+var withoutSwitches = []string{"test/mutation", "test/proof", "test/repository", "test/simulation", "internal/testkit"}
 
-// planSuites returns the tests that CI runs. Its argument ciList is the text of test/runner/ci.txt.
+// planSuites returns the tests that CI runs. Its argument ciList is the text of test/ci.txt.
 // The suites that are most likely to notice the drawn conditions come first, because a suite is not
 // even compiled if it can reach no survivor.
 func planSuites(m module, ciList string, drawn []condition) []suite {

@@ -33,19 +33,14 @@ const (
 	Release  = "release"
 )
 
-// LeftOut begins the skip message of a test that a run leaves out. The reason follows it, and is
-// either one of the other constants or the dependency that the test needs.
-const (
-	LeftOut          = "left out: "
-	ReasonSlow       = "slow"
-	ReasonRepetition = "repetition"
-)
+// leftOut begins the skip message of a test that a run leaves out. The reason follows it.
+const leftOut = "left out: "
 
 // Slow leaves the test out of the quick run. Use it for a test that takes more than about two
 // seconds of processor time, or that waits for more than about five seconds.
 func Slow(t testing.TB) {
 	t.Helper()
-	leaveOut(t, ReasonSlow)
+	leaveOut(t, "slow")
 }
 
 // Repetition declares that the test only repeats another test, for example in a second browser or
@@ -53,7 +48,7 @@ func Slow(t testing.TB) {
 func Repetition(t testing.TB) {
 	t.Helper()
 	if !RunsRepetitions() {
-		t.Skip(LeftOut + ReasonRepetition)
+		t.Skip(leftOut + "repetition")
 	}
 }
 
@@ -147,15 +142,15 @@ func selection() string {
 func leaveOut(t testing.TB, reason string) {
 	t.Helper()
 	if selection() == Quick {
-		t.Skip(LeftOut + reason)
+		t.Skip(leftOut + reason)
 	}
 	DisableCache()
 }
 
 // DisableCache keeps the go command from caching the result of this package's tests. A test must
-// call it if it runs another program, because the go command does not know which files that program
-// reads or was built from. [Need], [Slow] and the functions that build gopush call it already. A
-// TestMain may call it.
+// call it if another program reads files of the repository for it, because the go command sees only
+// the files that the test itself opens. [Need], [Slow] and the functions that build a program call
+// it already. A TestMain may call it.
 func DisableCache() { discardTestLog() }
 
 // The go command caches a result only if the test binary leaves a log of the files that it has
