@@ -61,7 +61,7 @@ func TestServerEntryOnPlatforms(t *testing.T) {
 	testenv.Repetition(t)
 	needPackage(t)
 	testenv.Program(t, "npm")
-	for _, name := range []string{"workers", "nextjs"} {
+	for _, name := range []string{"workers", "nextjs", "deno"} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			out, err := exec.CommandContext(t.Context(), "sh", "-ec", `
@@ -76,6 +76,8 @@ func TestServerEntryOnPlatforms(t *testing.T) {
 			n := testkit.StartNode(t, append(secretFlags(t), "--namespace", namespaces)...)
 			runJavaScript(t, packageDir, name, map[string]any{
 				"nodes": []any{describeNode(n)}, "dir": dir, "address": testenv.FreeAddress(t), "webhookSecret": webhookSecret,
+				"closedURL": "http://" + testenv.FreeAddress(t),
+				"polyfill":  testkit.DocsBlock(t, "docs/reference/javascript-server.md", "js polyfill"),
 			})
 		})
 	}

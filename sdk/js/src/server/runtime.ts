@@ -5,7 +5,8 @@ export interface Context {
   runInAsyncScope<T>(run: () => T): T;
 }
 
-const { navigator, process } = globalThis as {
+const { Deno, navigator, process } = globalThis as {
+  Deno?: { permissions: { querySync(permission: object): { state: string } } };
   navigator?: { userAgent?: string };
   process?: {
     env?: Record<string, string>;
@@ -21,7 +22,18 @@ const { navigator, process } = globalThis as {
 export const isWorker = navigator?.userAgent === "Cloudflare-Workers";
 
 /** Whether Next.js runs this code to render pages in advance. */
-export const isNextBuild = process?.env?.NEXT_PHASE === "phase-production-build";
+export const isNextBuild = readVariable("NEXT_PHASE") === "phase-production-build";
+
+/** Returns an environment variable, or undefined if the program may not read it. */
+function readVariable(variable: string): string | undefined {
+  try {
+    // In a terminal, Deno would stop and ask for a missing permission.
+    const permission = Deno?.permissions.querySync({ name: "env", variable });
+    return permission && permission.state !== "granted" ? undefined : process?.env?.[variable];
+  } catch {
+    return undefined;
+  }
+}
 
 // An import would fail in a runtime without the modules of Node.js. In the edge runtime of Next.js,
 // getBuiltinModule exists but throws.

@@ -1,4 +1,4 @@
-// The tests of Cloudflare Workers and Next.js run the same app, and make the same checks.
+// The tests of Cloudflare Workers, Next.js and Deno run the same app, and make the same checks.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
