@@ -31,8 +31,9 @@
 //
 // The callback receives the messages of a key in order, each once, and no stored message is
 // skipped. After a lost connection, Subscribe reconnects and continues after the last message that
-// the callback has handled. If messages have expired in the meantime, it calls Config.OnGap.
-// Unstored messages (LiveOnly) reach only the clients that are connected when they are pushed.
+// the callback has handled. If messages have expired in the meantime, it calls Config.OnGap, or
+// else logs the gap. Unstored messages (LiveOnly) reach only the clients that are connected when
+// they are pushed.
 //
 //	dial -> subscribe after the last ID -> messages -> callback -> next last ID
 //	  ^                                       |

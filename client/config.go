@@ -79,15 +79,17 @@ type Config struct {
 	// which delivery continues.
 	OnConnect func(after string)
 	// OnDisconnect is called when a connection was lost or could not be made. It receives the
-	// reason and the pause before the next attempt.
+	// reason and the pause before the next attempt. If it is nil, each reason is logged with
+	// log/slog, at most once a minute.
 	OnDisconnect func(err error, pause time.Duration)
 	// OnGap is called once for each gap. A gap consists of stored messages that expired or were
-	// deleted before this client received them.
+	// deleted before this client received them. If OnGap is nil, each gap is logged, except the one
+	// with which delivery begins if After is "0".
 	OnGap func(Gap)
 
 	// OnAckError is called when an acknowledgement for Device has failed. Subscribe tries again, unless
 	// the server has refused it or Subscribe is returning. Unlike the other hooks, OnAckError may run
-	// on another goroutine. It may be nil.
+	// on another goroutine. If it is nil, each cause is logged, at most once a minute.
 	OnAckError func(error)
 }
 
@@ -130,13 +132,10 @@ func (c *Config) setDefaults() {
 		c.OnConnect = func(string) {}
 	}
 	if c.OnDisconnect == nil {
-		c.OnDisconnect = func(error, time.Duration) {}
-	}
-	if c.OnGap == nil {
-		c.OnGap = func(Gap) {}
+		c.OnDisconnect = newDisconnectLog(c.Key)
 	}
 	if c.OnAckError == nil {
-		c.OnAckError = func(error) {}
+		c.OnAckError = newAckErrorLog(c.Key)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode"
@@ -99,6 +100,8 @@ type Publisher struct {
 	// If retryFor is negative, there are no retries, and attempts have no timeout.
 	retryFor, tryTimeout time.Duration
 	backoff              func(attempt int) time.Duration
+
+	positionWarning sync.Once
 }
 
 // NewPublisher returns a Publisher, or an error if cfg is invalid. It does not connect.

@@ -77,6 +77,9 @@ func newSubscription(cfg Config, handle func(Message) error) (*subscription, err
 		return nil, err
 	}
 	s := &subscription{cfg: cfg, addrs: addrs, handle: handle, tokens: newTokenSource(&cfg), hasPosition: cfg.After != "", reportedGap: noGap, random: rand.N[time.Duration]}
+	if cfg.OnGap == nil {
+		s.cfg.OnGap = s.logGap
+	}
 	if cfg.Device != "" {
 		s.acks = newAcknowledger(&s.cfg, addrs, s.tokens)
 	}

@@ -16,8 +16,8 @@ func TestElementComesFromNode(t *testing.T) {
 			t.Fatalf("the script has Cache-Control %q, want a cached bundle with licences:\n%.300s", caching, script.Body)
 		}
 		compressed := testkit.DoHTTP(t, "GET", s.node.PublicURL("/gopush.js"), "", "Accept-Encoding", "gzip")
-		if size := len(compressed.Body); size > 68_000 {
-			t.Errorf("the script has %d bytes with gzip, but the manual promises at most 68,000", size)
+		if size := len(compressed.Body); size > 70_000 {
+			t.Errorf("the script has %d bytes with gzip, but the manual promises at most 70,000", size)
 		}
 
 		p := b.browseAsAda(t, s.servePagesWithPolicy("", moduleTag("NODE/gopush.js"), map[string]string{

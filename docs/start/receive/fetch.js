@@ -1,6 +1,10 @@
 // Receives the messages of a key with fetch, which sends the token in a header. See docs/start/clients.md.
 
-async function subscribe({ url, key, token, last = "0", onMessage, onGap = () => {}, onRefused = () => {} }) {
+async function subscribe({
+  url, key, token, last = "0", onMessage,
+  onGap = () => console.warn("missed messages have expired: load the current state from your backend"),
+  onRefused = (reason) => console.error("the subscription has ended:", reason),
+}) {
   let reportedGap; // The node repeats a gap notice at each reconnect, until a message follows.
   for (;;) {
     let pause = 1000 + 4000 * Math.random();
@@ -10,7 +14,7 @@ async function subscribe({ url, key, token, last = "0", onMessage, onGap = () =>
       const response = await fetch(`${url}/v1/sub/${encodeURIComponent(key)}?after=${last}`, {
         headers: { Authorization: `Bearer ${token}` }, signal: dead.signal,
       });
-      if (response.status === 403) return onRefused();
+      if (response.status === 403) return onRefused(await response.text());
       if (!response.ok) throw new Error(await response.text());
       const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
       for (let text = ""; ;) {
@@ -26,7 +30,7 @@ async function subscribe({ url, key, token, last = "0", onMessage, onGap = () =>
             onGap();
             reportedGap = line;
           }
-          if (end === "token_refused") return onRefused();
+          if (end === "token_refused" || end === "disconnected") return onRefused(end);
           if (retry_after) pause = retry_after * 1000; // the server is restarting or busy
           if (!id) continue;
           onMessage(msg, id);
@@ -36,8 +40,10 @@ async function subscribe({ url, key, token, last = "0", onMessage, onGap = () =>
       }
     } catch (error) {
       console.warn(error); // no connection, or onMessage has failed
+    } finally {
+      clearTimeout(timer);
+      dead.abort();
     }
-    clearTimeout(timer);
     await new Promise((resume) => setTimeout(resume, pause));
   }
 }

@@ -1,6 +1,10 @@
 // Receives the messages of a key over a WebSocket. See docs/start/clients.md.
 
-function subscribe({ url, key, token = "", last = 0, onMessage, onGap = () => {}, onRefused = () => {} }) {
+function subscribe({
+  url, key, token = "", last = 0, onMessage,
+  onGap = () => console.warn("missed messages have expired: load the current state from your backend"),
+  onRefused = (reason) => console.error("the subscription has ended:", reason),
+}) {
   let patience = 1; // how many heartbeats may stay unanswered
   let reportedGap; // The node repeats a gap notice at each reconnect, until a message follows.
   (function connect() {
@@ -29,9 +33,10 @@ function subscribe({ url, key, token = "", last = 0, onMessage, onGap = () => {}
       reportedGap = undefined;
       onMessage(msg, mid);
     };
-    ws.onclose = ({ reason }) => {
+    ws.onclose = ({ code, reason }) => {
       clearInterval(beat);
-      if (reason === "token_refused") return onRefused(); // get a new token, then subscribe again
+      if (/^(token_refused|disconnected|bad_command)/.test(reason)) return onRefused(reason);
+      console.warn("reconnecting after", code, reason);
       const told = /retry-after-ms=(\d+)/.exec(reason); // the server is restarting or busy
       setTimeout(connect, told ? Number(told[1]) : 1000 + 4000 * Math.random());
     };

@@ -31,6 +31,7 @@ import { Replica } from "./replica.js";
 import { toCursor } from "./resume.js";
 import type { StreamState } from "./stream-content.js";
 import { readStream, stopStream } from "./stream.js";
+import { createStateLog, warn, warnOfError } from "./warnings.js";
 
 /** The number of keys that the node counts in one request. */
 const maxCountedKeys = 100;
@@ -45,11 +46,17 @@ export interface SubscribeOptions<T = unknown, Info = unknown> {
   after?: string | null;
   /** Is called for each message, in order. After a reconnect, the missed messages come first. */
   onMessage?: (message: Message<T, Info>) => void;
-  /** Is called if missed messages are no longer stored. The remaining messages follow. */
+  /**
+   * Is called if missed messages are no longer stored. The remaining messages follow. Without it,
+   * the client logs a warning.
+   */
   onGap?: () => void;
   /** Is called if messages were deleted. Without `ids`, any message may have been deleted. */
   onDelete?: (ids?: string[]) => void;
-  /** Is called now, and whenever the state of the subscription changes. */
+  /**
+   * Is called now, and whenever the state of the subscription changes. Without it, the client logs
+   * a warning if the subscription ends or stays interrupted.
+   */
   onState?: (state: State) => void;
 }
 
@@ -122,6 +129,8 @@ export class Client {
     key: string,
     options: SubscribeOptions<T, Info>,
   ): () => void {
+    const { error } = this.#scope;
+    if (error?.code === "closed" && !options.onState) warnOfError(key, error);
     return this.#subscription(key, options, false).watch((state) => options.onState?.(state));
   }
 
@@ -305,6 +314,7 @@ export class Client {
     visit: Visit = {},
   ): Live<State> {
     const after = toCursor(options.after);
+    const wantsAllStored = after?.offset === 0;
     let wasLive = false;
     return createLive<State & { last?: Message }>(this.#scope, (set, signal) => {
       const connection = this.#open();
@@ -323,13 +333,21 @@ export class Client {
       let state: State;
       let last: Message | undefined;
       const report = () => set(last ? { ...state, last } : state);
+      const logState = createStateLog(key);
       const listener: KeyListener = {
         onState(next, hasGap) {
           state = next;
           const isLive = state.status === "live";
           if (isLive) noteOffset(connection.offsetOf(key));
           report();
+          if (!options.onState && !connection.isSignedOut) logState(state);
+
+          // An app expects no old messages after its own restart, of a key that stores nothing, or
+          // before the oldest stored one if it has asked for all.
           const mayHaveMissed = hasGap || (isLive && hasLostPosition);
+          const isExpected = connection.storesNothing(key) || (wantsAllStored && !wasLive);
+          if (hasGap && !isExpected && !options.onGap)
+            warn(key, "messages may have been missed; pass onGap to handle that");
           hasLostPosition &&= !isLive;
           wasLive ||= isLive;
           if (mayHaveMissed) options.onGap?.();

@@ -1,6 +1,7 @@
 import type { GopushError } from "./error.js";
 import type { State } from "./live.js";
 import { toOffset } from "./message.js";
+import { warn } from "./warnings.js";
 
 /** The milliseconds between two receipts of a key, as between the node's pings. */
 const pause = 1000;
@@ -45,6 +46,7 @@ export class Receipts {
   /** The highest offset that the node has accepted or refused for good. */
   #settled = 0;
   #isSending = false;
+  #hasWarned = false;
 
   constructor(connection: ReceiptsConnection, notice: ReceiptsNotice) {
     this.#connection = connection;
@@ -104,13 +106,24 @@ export class Receipts {
       // The message comes first, because the node may refuse an offset that no message has had.
       const id = [this.#message, this.#gap].find((offset) => offset > this.#settled);
       if (!id) break;
-      const isSettled = await this.#call({ id, auto: true }).then(
-        () => true,
-        (error: GopushError) => !error.temporary,
-      );
-      if (isSettled) this.#settled = id;
+      const isForMessage = id === this.#message;
+      try {
+        await this.#call({ id, auto: true });
+      } catch (cause) {
+        const error = cause as GopushError;
+        if (error.temporary) continue;
+        if (isForMessage) this.#warnOfRefusal(error);
+      }
+      this.#settled = id;
     }
     this.#isSending = false;
+  }
+
+  /** Logs the first refusal. A call also fails if the connection ends, which its state reports. */
+  #warnOfRefusal(error: GopushError): void {
+    if (this.#hasWarned || this.#connection.state.status !== "live") return;
+    this.#hasWarned = true;
+    warn(this.#notice.key, `the node has refused a receipt: ${error.message}`);
   }
 
   #call(receipt?: { id: number; auto: true }): Promise<{ acknowledged: string }> {

@@ -225,7 +225,10 @@ export function useSubscription<T = unknown, Info = unknown>(
         {
           after,
           onMessage: (message) => latest.current.onMessage?.(message),
-          onGap: () => latest.current.onGap?.(),
+          // The client logs a gap if the latest render has passed no callback.
+          get onGap() {
+            return latest.current.onGap;
+          },
           onDelete: (ids) => latest.current.onDelete?.(ids),
         },
         visit,

@@ -70,6 +70,7 @@ class Session:
         self.encode = encoder.encode
         self.node = 0  # This is the index of the URL that gets the next request.
         self.busy_writers: set[object] = set()
+        self.has_warned_of_position = False
         self._network = network
         self._has_warned = False
         self._headers = {"User-Agent": "gopush-python"}

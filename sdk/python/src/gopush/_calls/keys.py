@@ -1,12 +1,13 @@
 """The stored messages, scheduled pushes, members and registered tokens of a key."""
 
+import logging
 import time
 from collections.abc import Iterable
 
 from .. import _check as check
 from .. import schemas
 from .._check import Duration, Name
-from .._errors import GopushError
+from .._errors import GopushError, is_temporary
 from .._json import decode_payloads
 from .._session import Request, Session, key_path, parse_json
 from .._steps import Pages, Steps, paginate
@@ -118,13 +119,21 @@ def position(session: Session, key: str) -> Steps[str]:
     Call it before you read the data that the page shows. A page must render even if the node is
     down, so this method makes one attempt with a timeout of a second. If that attempt fails, it
     returns the time of a minute ago as an ID, and the page may get messages that it already shows.
-    key_info has the same position, but retries and raises errors.
+    The first refusal, as of a wrong API key, is logged. key_info has the same position, but
+    retries and raises errors.
     """
     substitute = f"{int((time.time() - _POSITION_MARGIN) * 1000)}-0"
     request = Request("GET", key_path(key), timeout=_POSITION_TIMEOUT)
     try:
         info: schemas.KeyInfo = parse_json((yield from session.attempt(request)), dict)
-    except GopushError:
+    except GopushError as error:
+        if not is_temporary(error) and not session.has_warned_of_position:
+            session.has_warned_of_position = True
+            logging.getLogger("gopush").warning(
+                "Cannot read the position of %s, so pages get the last minute's messages again: %s",
+                key,
+                error.message,
+            )
         return substitute
     return info.get("position", substitute)
 
