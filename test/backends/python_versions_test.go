@@ -27,11 +27,11 @@ func TestPythonInsideServers(t *testing.T) {
 	runScript(t, pythonDir, "exec pytest -q --tb=short tests/inside_servers.py", startHTTPSForPython(t))
 }
 
-// The other tests use the oldest Python that the package supports.
-func TestNewerPythons(t *testing.T) {
+// The other tests use only the Python of environment.txt.
+func TestOtherPythons(t *testing.T) {
 	testenv.Repetition(t)
 	t.Parallel()
-	for _, version := range []string{"3.13", "3.15"} {
+	for _, version := range []string{"3.10", "3.13", "3.15"} {
 		t.Run(version, func(t *testing.T) {
 			variables := append(startHTTPSForPython(t), "TEST_PYTHON="+version)
 			runScript(t, pythonDir, `sh tasks.sh deps
