@@ -22,7 +22,7 @@ func addSecrets(w io.Writer, plan *setup.Plan) error {
 		return errors.Join(fmt.Errorf(text, plan.ConfigFile, config.DirPlaceholder), mistakes)
 	}
 	apiKey := ""
-	for _, key := range settings.APIKeys {
+	for _, key := range settings.FullAPIKeys() {
 		if apiKey == "" || key.Name == "backend" {
 			apiKey = key.Secret
 		}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/x509"
 	"fmt"
 	"net"
@@ -21,7 +22,11 @@ func suggestCommands(c config.Config, addrs node.Addrs) (lines []string) {
 	admin, push := firstListener(c.Admin, addrs.Admin)
 	ops, hasOps := firstListener(c.Ops, addrs.Ops)
 	if push && (c.NeedsAPIKeyOnLoopback() || !admin.loopback) {
-		names := apiKeyNames(slices.Concat(c.APIKeys, c.APIKeysPush))
+		keys := slices.DeleteFunc(c.AllAPIKeys(), func(k config.APIKey) bool { return !slices.Contains(k.Rights, "push") || k.Prefixes != nil })
+		if c.Auth == "token" && subscribe {
+			keys = c.FullAPIKeys() // "gopush token" needs full access.
+		}
+		names := cmp.Or(apiKeyNames(keys), "add one to api_keys as NAME:SECRET")
 		lines = append(lines, fmt.Sprintf("# First set the variable GOPUSH_API_KEY to the secret of an API key (%s).", names))
 	}
 	if public.ClientCA+admin.ClientCA+ops.ClientCA != "" {
@@ -50,7 +55,7 @@ func suggestCommands(c config.Config, addrs node.Addrs) (lines []string) {
 func apiKeyNames(keys []config.APIKey) string {
 	var all []string
 	for _, key := range keys {
-		all = append(all, key.Name)
+		all = append(all, key.PrintableName())
 	}
 	return strings.Join(all, ", ")
 }

@@ -2572,6 +2572,10 @@ components:
           description: Any of read, push and admin
           type: array
           items: {type: string}
+        prefixes:
+          description: If present, the rights apply only to the keys that begin with one of these
+          type: array
+          items: {type: string}
     Status:
       type: object
       required: [time, state, problems, nodes, needs, missing]

@@ -27,7 +27,7 @@ type explainer struct {
 func (e *explainer) routes() []web.Route {
 	t := make(turns, maxExplanations)
 	return []web.Route{
-		{Pattern: "GET /v1/why", Backend: true, HasShortAnswer: true, Right: auth.Read, JSON: t.limitJSON(e.serveWhy)},
+		{Pattern: "GET /v1/why", Backend: true, HasShortAnswer: true, Right: auth.Read, ConcernsOneKey: true, JSON: t.limitJSON(e.serveWhy)},
 		{Pattern: "GET /v1/users/{user}/notifications", Right: auth.Read, Serve: t.limitServe(e.serveUser)},
 		{Pattern: "GET /v1/keys/{key}/connections", Right: auth.Read, JSON: e.servePastConnections},
 	}

@@ -11,6 +11,7 @@ import (
 	"gopush/internal/feature/notify/wake"
 	"gopush/internal/feature/positions"
 	"gopush/internal/gateway/records"
+	"gopush/internal/web"
 )
 
 // An account is a user with the facts that apply to all keys.
@@ -53,6 +54,10 @@ func (e *explainer) addRecipient(ctx context.Context, f *why.Facts, a *account, 
 	}
 	if err := e.addMembership(ctx, r, f.Key, a.user); err != nil {
 		return err
+	}
+	// An API key with prefixes could otherwise look up the ban and the phones of any user.
+	if !r.IsMember && web.LimitOf(ctx) != nil {
+		r.Account = why.Account{CanNotify: a.CanNotify, HasEvents: a.HasEvents}
 	}
 	if f.IsReplaced { // The question is then about one message.
 		if r.Successor, err = e.cfg.Wake.Successor(ctx, f.Key, to); err != nil {

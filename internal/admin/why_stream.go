@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/feature/streams"
+	"gopush/internal/web"
 )
 
 // describeStream returns the state of a key that is a stream, as a word and as a sentence.
@@ -19,7 +20,7 @@ func (e *explainer) describeStream(ctx context.Context, key string) (state, note
 		return "", "", err
 	}
 	note = fmt.Sprintf("This key is a stream with %d bytes of %s.", s.Size, s.ContentType)
-	if s.Origin.Key != "" {
+	if s.Origin.Key != "" && web.LimitOf(ctx).Covers(s.Origin.Key) {
 		note += fmt.Sprintf(" It is a fork, and begins with further data of %q.", s.Origin.Key)
 	}
 	return s.Ending.String(), note + " " + describeEnding(&s), nil

@@ -62,12 +62,12 @@ func (s *Stats) count(r *message.Result) {
 	switch {
 	case r.Duplicate:
 		s.Duplicates.Add(1)
-	case r.Answer != "" && !r.Stored: // a request that has not changed its stream
-	case r.Err == nil:
+	case isAccepted(r):
 		s.Pushed.Add(1)
 		if r.Stored {
 			s.Stored.Add(1)
 		}
+	case leavesStreamUnchanged(r):
 	case errors.Is(r.Err, message.ErrSkipped):
 		s.Skipped.Add(1)
 	case errors.Is(r.Err, store.ErrUnavailable):
@@ -80,6 +80,14 @@ func (s *Stats) count(r *message.Result) {
 		s.Refused.Add(1)
 	}
 }
+
+// isAccepted reports whether r is the result of a push that has produced a new message.
+func isAccepted(r *message.Result) bool {
+	return r.Err == nil && !r.Duplicate && !leavesStreamUnchanged(r)
+}
+
+// leavesStreamUnchanged reports whether r answers a request that has not changed its stream.
+func leavesStreamUnchanged(r *message.Result) bool { return r.Answer != "" && !r.Stored }
 
 // Register exports the counters of s as Prometheus metrics.
 func (s *Stats) Register(reg prometheus.Registerer) {

@@ -42,8 +42,8 @@ type Config struct {
 
 	// Access.
 	Auth               string         `group:"access" default:"none" oneof:"none,token" help:"How subscribers authenticate. With none, they need no credentials. With token, a subscriber must send a token for the key that it subscribes to. The default is token once a secret or public key for JWTs is configured, unless public_without_auth is set."`
-	APIKeys            []APIKey       `group:"access" name:"api-keys" reload:"yes" placeholder:"NAME:SECRET" help:"API keys with full access, each as NAME:SECRET. On admin listeners, GET /v1/me returns the permissions of an API key."`
-	APIKeysFile        string         `group:"access" name:"api-keys-file" reload:"yes" placeholder:"FILE" help:"File with more API keys, one NAME:SECRET per line. A line that begins with # is a comment."`
+	APIKeys            []APIKey       `group:"access" name:"api-keys" reload:"yes" placeholder:"NAME:SECRET" help:"API keys. NAME:SECRET has full access. 'NAME push read prefix=PREFIX secret=SECRET' has only the listed permissions, and if it lists prefixes, only for the keys that begin with one of them."`
+	APIKeysFile        string         `group:"access" name:"api-keys-file" reload:"yes" placeholder:"FILE" help:"File with more API keys, one per line, in the forms of api_keys. A line that begins with # is a comment."`
 	APIKeysRead        []APIKey       `group:"access" name:"api-keys-read" reload:"yes" placeholder:"NAME:SECRET" help:"API keys with read-only access to keys, nodes and metrics. They cannot read message payloads."`
 	APIKeysReadFile    string         `group:"access" name:"api-keys-read-file" reload:"yes" placeholder:"FILE" help:"File with more read-only API keys (see api_keys_read), one NAME:SECRET per line."`
 	APIKeysPush        []APIKey       `group:"access" name:"api-keys-push" reload:"yes" placeholder:"NAME:SECRET" help:"API keys that may only push messages."`

@@ -41,17 +41,24 @@ func (c *Config) visitWeaknesses(visit func(name string, w weakness)) {
 	})
 	for _, list := range c.apiKeyLists() {
 		for _, key := range *list.keys {
-			w, isWeak := findWeakness(list.name, key.Secret)
-			if key.looksSwapped() {
-				w, isWeak = weakness{"an API key looks like SECRET:NAME, so its name has become the secret and can be guessed", "write NAME:SECRET"}, true
-			} else {
-				w.risk = "the API key " + key.Name + ": " + w.risk
-			}
-			if isWeak {
+			if w, isWeak := key.findWeakness(); isWeak {
 				visit(list.name, w)
 			}
 		}
 	}
+}
+
+// findWeakness reports whether others can know or guess the secret of k, and why.
+func (k APIKey) findWeakness() (_ weakness, isWeak bool) {
+	if k.looksSwapped() && k.Rights == nil {
+		return weakness{"an API key looks like SECRET:NAME, so its name has become the secret and can be guessed", "write NAME:SECRET"}, true
+	}
+	w, isWeak := findWeakness("api_keys", k.Secret)
+	if k.looksSwapped() && !isWeak {
+		w, isWeak = weakness{"its name and its secret seem to be swapped, so the secret can be guessed", "write " + ownRightsForm}, true
+	}
+	w.risk = "the API key " + k.PrintableName() + ": " + w.risk
+	return w, isWeak
 }
 
 // findWeakness reports whether others can know or guess the secret of the named setting, and why.

@@ -1,5 +1,7 @@
 package config
 
+import "slices"
+
 // defaultAuth returns the value of auth if no source has that setting. An operator who configures a
 // key for JWTs expects the tokens to decide who reads what. With "none", any valid token would
 // read every ordinary key through a proxy.
@@ -18,15 +20,17 @@ func (c *Config) defaultAuth() string {
 func (c *Config) IsLocalOnly() bool { return c.Auth == "none" && !c.PublicWithoutAuth }
 
 // NeedsAPIKeyOnLoopback reports whether programs on the node's machine need an API key. By default
-// they do once there is an API key with all rights, with which they can still do everything. A
-// file for such keys counts even if it is empty, because a failed deploy must not open the node.
+// they do once api_keys has an entry. That includes one with its own rights, whose limits would be
+// worthless if a program could do everything by leaving it out. A file for such API keys counts
+// even if it is empty, because a failed deploy must not open the node.
 func (c *Config) NeedsAPIKeyOnLoopback() bool {
 	expectsKey := len(c.APIKeys) > 0 || c.APIKeysFile != ""
 	return c.APIKeysOnLoopback == True || c.APIKeysOnLoopback == Auto && expectsKey
 }
 
 // loopbackWarnings warns if the node would refuse every client of a proxy, or every net/rpc call.
-// Such a node starts and looks healthy, and some protocols cannot report the cause of a refusal.
+// Such a node starts and looks healthy, and some protocols cannot report the cause of a refusal. It
+// also warns if local programs can bypass the prefixes of API keys.
 func (c *Config) loopbackWarnings() (found Mistakes) {
 	knowsClients := c.HasJWT() || c.HookConnect != "" || len(c.Pusher) > 0
 	if len(c.TrustedProxies) > 0 && c.IsLocalOnly() && !knowsClients {
@@ -36,6 +40,11 @@ func (c *Config) loopbackWarnings() (found Mistakes) {
 	if c.LegacyRPC == "on" && c.NeedsAPIKeyOnLoopback() && len(c.TrustedNetworks) == 0 {
 		found = append(found, Mistake{Setting: "legacy_rpc", Text: "the node refuses all calls, because local programs need an API key, which net/rpc cannot send; " +
 			"add 127.0.0.1/32 to trusted_networks"})
+	}
+	isLimited := func(k APIKey) bool { return k.Prefixes != nil }
+	if c.APIKeysOnLoopback == False && slices.ContainsFunc(c.APIKeys, isLimited) {
+		found = append(found, Mistake{Setting: "api_keys_on_loopback", Value: "false", Text: "a local program has full access without an API key, " +
+			"so the prefixes in api_keys do not limit it; remove this setting"})
 	}
 	return found
 }

@@ -7,7 +7,7 @@ import "slices"
 // JWTs again, as a running node does. The cluster's secret is left out, because it can come from
 // the store.
 func (c *Config) AccessSecrets() (all []string) {
-	for _, key := range slices.Concat(c.APIKeys, c.APIKeysRead, c.APIKeysPush) {
+	for _, key := range c.AllAPIKeys() {
 		all = append(all, key.Secret)
 	}
 	for _, section := range c.jwtSections() {

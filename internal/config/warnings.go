@@ -95,7 +95,7 @@ func visitTextsIn(name string, v reflect.Value, visit func(name, text string, is
 	case Secret:
 		visit(name, string(value), true)
 	case APIKey:
-		visit(name+" "+strconv.Quote(value.printableName()), value.Secret, true)
+		visit(name+" "+strconv.Quote(value.PrintableName()), value.Secret, true)
 	case Header:
 		visit(name, strings.TrimPrefix(value.Value, "Bearer "), true)
 	case Namespace, PusherApp, PhoneApp:

@@ -38,7 +38,10 @@ func (c Config) secretWarnings() (found Mistakes) {
 			} else if suffix != "" {
 				text = "it has another NAME:SECRET in it; write a comma between API keys, or in a file a line for each"
 			}
-			add(list.name, "the secret of "+key.printableName()+": ", text)
+			if key.Rights == nil && wordsInSecret.MatchString(key.Secret) {
+				text = "it has rights or prefixes in it, which limit nothing there; write " + ownRightsForm + ", with no colon after the name"
+			}
+			add(list.name, "the secret of "+key.PrintableName()+": ", text)
 		}
 	}
 	return found
@@ -46,6 +49,9 @@ func (c Config) secretWarnings() (found Mistakes) {
 
 // textAfterSecret matches the start of a comment or of another API key that follows a secret.
 var textAfterSecret = regexp.MustCompile(`\s#|[,;\s]\s*[\w-]+:`)
+
+// wordsInSecret matches the words that belong to an API key with its own rights.
+var wordsInSecret = regexp.MustCompile(`(^|[\s\pZ])(prefix=|secret=|(push|read)$)`)
 
 // diagnoseSecret describes a probably unintended part of secret, such as quotation marks or
 // invisible characters, or returns "" if there is none. The result does not contain the secret.

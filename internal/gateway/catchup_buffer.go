@@ -99,6 +99,7 @@ func (cu *catchUps) dropOldest(l *loop, c *conn, b *liveBuffer) {
 		b.lastDropped = dropped.ID
 	} else {
 		l.g.Stats.DroppedLive.Add(1)
+		l.g.limits.Load().Namespaces.For(dropped.Key).Counters.CountDrop()
 		c.reportFlags |= hasSkipped
 	}
 }

@@ -54,7 +54,8 @@ func openNodesOfAllKinds(t *testing.T) []*Node {
 	member.certs.Add(c)
 	db := server.SharedPostgres(t)
 	onPostgres := openNode(t, "--data="+t.TempDir(), "--store=postgres", "--postgres.url="+db.URL(), "--postgres.schema="+db.Schema, "--postgres.outbox")
-	return []*Node{member, onPostgres, openNode(t, "--data="+t.TempDir())}
+	single := openNode(t, "--data="+t.TempDir(), "--api-keys=shop:"+secretFor("admin"), `--namespace=[{"prefix":"shop:"}]`)
+	return []*Node{member, onPostgres, single}
 }
 
 func openNode(t *testing.T, flags ...string) *Node {

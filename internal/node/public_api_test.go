@@ -47,7 +47,7 @@ func TestPublicAPIHasOnlyRoutesForBackends(t *testing.T) {
 	n := runNodeWithAPIKeys(t, "--public-api", "--admin-origins=http://localhost:3000")
 	wildcard := regexp.MustCompile(`\{\w+\}`)
 	for pattern, cells := range parseRights(adminRights + strings.TrimSpace(opsRights)) {
-		path := "/backend" + wildcard.ReplaceAllString(pattern, "x") + "?seconds=1"
+		path := "/backend" + wildcard.ReplaceAllString(pattern, "x") + "?seconds=1&key=x"
 		switch pattern {
 		case "/v1/stream/{key}": // Only clients read streams at a public listener.
 			cells[0] = "(admin)"

@@ -57,7 +57,7 @@ func TestPublicConsoleHasOnlyListedRoutes(t *testing.T) {
 				expectNotFound(n, method, path)
 				continue
 			}
-			cell := strings.Trim(cells[i], "()")
+			cell := strings.Trim(cells[i], "()+") // The console refuses API keys with prefixes.
 			if !slices.Contains(listed[pattern], method) {
 				cell = "(" + cell + ")"
 			}

@@ -31,7 +31,7 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	n.http.useCertificates(read)
 	n.sender.SetApps(apps)
 	n.level.Set(cfg.LogLevel)
-	namespaces := newNamespaces(&cfg)
+	namespaces := n.settings.countedNamespaces(&cfg)
 	n.gateway.SetLimits(newGatewayLimits(&cfg, namespaces))
 	n.storage.setLimits(&cfg)
 	n.hub.SetLimits(int(cfg.MaxKeyBytes), int(cfg.MaxMessageBytes), cfg.MaxSubscribersPerKey)

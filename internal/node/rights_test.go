@@ -16,10 +16,13 @@ import (
 // each cell names the callers that pass the access check:
 //
 //	open   every caller, even without an API key; the route itself may need a signature
-//	any    every API key
+//	any    API keys with any right
 //	read   API keys with the right read or admin
 //	push   API keys with the right push or admin
 //	admin  only API keys with the right admin
+//
+// API keys with prefixes are refused, unless the word has a suffix. With "+", they pass if the key
+// in the request is one of theirs. With "*", they always pass, and the handler checks the keys.
 //
 // Parentheses mean that the path does not have the method, so these callers get the status 405.
 const (
@@ -49,24 +52,24 @@ const (
 /v1/connections/{id}        (admin)  (admin)  (admin)  (admin)  admin
 /v1/drain                   read     (read)   admin    (admin)  admin
 /v1/keys                    read     (read)   (admin)  (admin)  (admin)
-/v1/keys/{key}              read     (read)   (admin)  (admin)  (admin)
+/v1/keys/{key}              read+    (read)   (admin)  (admin)  (admin)
 /v1/keys/{key}/connections  read     (read)   (admin)  (admin)  admin
 /v1/keys/{key}/groups       read     (read)   (admin)  (admin)  (admin)
 /v1/keys/{key}/inbox        admin    (admin)  admin    (admin)  (admin)
-/v1/keys/{key}/presence     read     (read)   (admin)  (admin)  (admin)
-/v1/keys/{key}/receipts     read     (read)   admin    (admin)  admin
+/v1/keys/{key}/presence     read+    (read)   (admin)  (admin)  (admin)
+/v1/keys/{key}/receipts     read+    (read)   admin    (admin)  admin
 /v1/keys/{key}/messages     admin    (admin)  (admin)  (admin)  admin
-/v1/keys/{key}/scheduled    admin    (admin)  (admin)  (admin)  push
+/v1/keys/{key}/scheduled    admin    (admin)  (admin)  (admin)  push+
 /v1/keys/{key}/tokens       (admin)  (admin)  admin    (admin)  admin
 /v1/keys/{key}/webpush      read     (read)   (admin)  (admin)  admin
-/v1/me                      any      (any)    (any)    (any)    (any)
+/v1/me                      any*     (any*)   (any*)   (any*)   (any*)
 /v1/phones/import           (admin)  (admin)  admin    (admin)  (admin)
-/v1/push                    (push)   (push)   push     (push)   (push)
-/v1/push/{key}              (push)   (push)   push     (push)   (push)
+/v1/push                    (push*)  (push*)  push*    (push*)  (push*)
+/v1/push/{key}              (push+)  (push+)  push+    (push+)  (push+)
 /v1/stats                   read     (read)   (admin)  (admin)  (admin)
 /v1/stats/live              read     (read)   (admin)  (admin)  (admin)
 /v1/status                  read     (read)   (admin)  (admin)  (admin)
-/v1/stream/{key}            admin    admin    push     push     admin
+/v1/stream/{key}            admin    admin    push+    push+    admin
 /v1/sub/{key}               admin    (admin)  (admin)  (admin)  (admin)
 /v1/users/online            read     (read)   read     (admin)  admin
 /v1/users/{user}            read     (read)   (admin)  (admin)  admin
@@ -78,7 +81,7 @@ const (
 /v1/users/{user}/phones/test (admin) (admin)  admin    (admin)  (admin)
 /v1/users/{user}/tokens     (admin)  (admin)  (admin)  (admin)  admin
 /v1/users/{user}/unread     (admin)  (admin)  read     (admin)  (admin)
-/v1/why                     read     (read)   (admin)  (admin)  (admin)
+/v1/why                     read+    (read)   (admin)  (admin)  (admin)
 `
 	opsRights = `
 /debug/pprof/               admin    (admin)  (admin)  (admin)  (admin)
@@ -96,13 +99,21 @@ const (
 
 var methodColumns = []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete}
 
+// limitedCallers has the rights and prefixes of the API keys that have prefixes. The requests of the
+// tests concern the key "x".
+var limitedCallers = map[string]string{"own-read": "read prefix=x", "own-push": "push prefix=x", "foreign": "read push prefix=y"}
+
 // allowedCallers lists the callers that each word in the tables of rights stands for. A caller is
-// named after the right of its API key. The caller "" has no API key.
+// one of limitedCallers, or is named after the right of its API key. The caller "" has no API key.
 var allowedCallers = map[string][]string{
-	"open":  {"", "read", "push", "admin"},
+	"open":  {"", "read", "push", "admin", "own-read", "own-push", "foreign"},
 	"any":   {"read", "push", "admin"},
+	"any*":  {"read", "push", "admin", "own-read", "own-push", "foreign"},
 	"read":  {"read", "admin"},
+	"read+": {"read", "admin", "own-read"},
 	"push":  {"push", "admin"},
+	"push+": {"push", "admin", "own-push"},
+	"push*": {"push", "admin", "own-push", "foreign"},
 	"admin": {"admin"},
 }
 
@@ -115,7 +126,7 @@ func TestAPIKeyRightsOfEveryRoute(t *testing.T) {
 		for _, path := range slices.Sorted(maps.Keys(rows)) {
 			// The parameter seconds=1 keeps the pprof profiles short. The v1 API refuses this
 			// unknown parameter after the access check, so no request actually drains the node.
-			url := "http://" + addr.String() + wildcard.ReplaceAllString(path, "x") + "?seconds=1"
+			url := "http://" + addr.String() + wildcard.ReplaceAllString(path, "x") + "?seconds=1&key=x"
 			for i, method := range methodColumns {
 				checkRights(t, method, url, rows[path][i])
 			}
@@ -128,7 +139,7 @@ func TestAPIKeyRightsOfEveryRoute(t *testing.T) {
 func TestAPIKeyRightsOfPushesInEventLoops(t *testing.T) {
 	t.Parallel()
 	n := runNodeWithAPIKeys(t)
-	checkRights(t, http.MethodPost, "http://"+n.Addrs().Admin[0].String()+"/v1/push/x", "push")
+	checkRights(t, http.MethodPost, "http://"+n.Addrs().Admin[0].String()+"/v1/push/x", "push+")
 }
 
 // parseRights returns the cells of a table of rights, by path.
@@ -141,7 +152,7 @@ func parseRights(table string) map[string][]string {
 	return rows
 }
 
-// runNodeWithAPIKeys starts a node that has one API key for each right, and requires an API key
+// runNodeWithAPIKeys starts a node that has an API key for each caller, and requires an API key
 // from local callers, too.
 func runNodeWithAPIKeys(t *testing.T, more ...string) *Node {
 	t.Helper()
@@ -152,6 +163,9 @@ func runNodeWithAPIKeys(t *testing.T, more ...string) *Node {
 			t.Fatal(err)
 		}
 		flags = append(flags, flag+file)
+	}
+	for caller, words := range limitedCallers {
+		flags = append(flags, "--api-keys="+caller+" "+words+" secret="+secretFor(caller))
 	}
 	n, _ := runNode(t, append(flags, more...)...)
 	return n
@@ -164,12 +178,16 @@ func secretFor(right string) string { return "0123456789abcdef0123456789abcdef-"
 func checkRights(t *testing.T, method, url, cell string) {
 	t.Helper()
 	word := strings.Trim(cell, "()")
+	allowed := allowedCallers[word]
+	if allowed == nil {
+		t.Fatalf("%s %s has the unknown cell %q", method, url, cell)
+	}
 	for _, caller := range allowedCallers["open"] {
 		want := "allowed"
 		switch {
-		case !slices.Contains(allowedCallers[word], caller) && caller == "":
+		case !slices.Contains(allowed, caller) && caller == "":
 			want = "401"
-		case !slices.Contains(allowedCallers[word], caller):
+		case !slices.Contains(allowed, caller):
 			want = "403"
 		case word != cell:
 			want = "405"

@@ -17,7 +17,7 @@ func loadSettings(t *testing.T, flags ...string) *settings {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := new(settings)
+	s := &settings{usage: newUsage()}
 	s.use(&cfg)
 	return s
 }

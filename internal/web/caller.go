@@ -20,10 +20,10 @@ type callerKey struct{}
 // CallerOf returns the sender of r, which must have been passed to a Route's Serve function.
 func CallerOf(r *http.Request) *Caller { return r.Context().Value(callerKey{}).(*Caller) }
 
-// CheckRight returns an *Error if the caller does not have the given right.
+// CheckRight returns an *Error if the caller does not have the given right for all keys.
 func (c *Caller) CheckRight(right string) error {
 	asking := c.caller
-	asking.right = right
+	asking.right, asking.scope = right, allKeys
 	return c.listener.checkAccess(asking, apiKeyAccess)
 }
 

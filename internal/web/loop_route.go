@@ -14,7 +14,8 @@ import (
 )
 
 // A LoopRoute is a fast path for a Route whose POST requests are single pushes. The gateway's event
-// loops serve its simple requests without net/http. The caller needs the right auth.Push.
+// loops serve its simple requests without net/http. The caller needs the right auth.Push for the
+// key in the path.
 type LoopRoute struct {
 	Path string // the path of the Route, which must end with {key}
 
@@ -55,13 +56,19 @@ type loopRoute struct {
 func (rt *loopRoute) handle(c caller, r *http1.Request) ([]message.Push, func([]byte, []message.Result, bool) []byte) {
 	startedAt := time.Now()
 	key, ok := rt.admin.decodeKey(r.Path[len(rt.prefix):])
-	if !ok || hasDotOrEmptySegment(key) || len(r.Body) > rt.admin.cfg.Settings().MaxMessageBytes || rt.admin.checkAccess(c, apiKeyAccess) != nil {
+	if !ok || hasDotOrEmptySegment(key) || len(r.Body) > rt.admin.cfg.Settings().MaxMessageBytes {
+		return nil, nil
+	}
+	c.scope, c.key = oneKey, key
+	apiKey, err := rt.admin.authorize(&c, apiKeyAccess)
+	if err != nil {
 		return nil, nil
 	}
 	push, answer := rt.Parse(key, r)
 	if answer == nil {
 		return nil, nil
 	}
+	apiKey.CountRequest()
 	return []message.Push{push}, func(dst []byte, results []message.Result, last bool) []byte {
 		now := time.Now()
 		dst, status := rt.appendResponse(dst, answer, results[0], rt.admin.dates.format(now), last)

@@ -18,6 +18,11 @@ type Route struct {
 	// route is restricted unless it says otherwise.
 	Right string
 
+	// ConcernsOneKey means that a request reads and changes only the key in the wildcard {key}, or
+	// without that wildcard, the key in the query parameter "key". The route then also admits an API
+	// key that is limited to a prefix of that key. See also LimitOf.
+	ConcernsOneKey bool
+
 	// Backend means that the route is meant for an app's backend, and not only for operators. With
 	// the setting public_api, public listeners serve such routes below BackendPrefix.
 	Backend bool
@@ -79,6 +84,9 @@ func (l *listener) addRoute(rt Route) {
 	}
 	entry := l.handle(path, apiKeyAccess, methodHandlers{method: h})
 	entry.rights[method], entry.acceptsCentrifugoKeys = rt.Right, rt.CentrifugoKeys
+	if rt.ConcernsOneKey {
+		entry.scopes[method] = oneKey
+	}
 	if rt.AnswersLate {
 		l.countLate(path)
 	}

@@ -109,7 +109,7 @@ func TestTrimmingNeedsAdminRight(t *testing.T) {
 	p.Expect("+OK\r\n")
 	for _, line := range []string{"XADD k MAXLEN 0 * f v", "XADD k NOMKSTREAM MINID 1 * f v"} {
 		p.Send(testkit.EncodeCommand(strings.Fields(line)...))
-		p.Expect("-NOPERM the API key shop lacks the right admin, it has only push; use one of the setting api_keys\r\n")
+		p.Expect("-NOPERM the API key shop lacks the right admin, it has only push; use an API key with full access, which is written as NAME:SECRET in api_keys\r\n")
 	}
 }
 

@@ -44,15 +44,14 @@ func TestAPIKeys(t *testing.T) {
 	}
 }
 
-// An API key has the rights of its list. A secret that is in two lists, which a valid configuration
-// never has, gets the lesser rights.
+// A secret that two API keys have, which a valid configuration never allows, gets the rights of the
+// later one.
 func TestRightsOfAPIKeys(t *testing.T) {
 	t.Parallel()
 	keys := auth.NewAPIKeys(map[string]string{"ops": "all", "both": "twice"}).
-		With(map[string]string{"grafana": "look", "both": "twice"}, auth.Read).With(map[string]string{"shop": "send"}, auth.Push)
-	for secret, rights := range map[string][]string{
-		"all": {auth.Read, auth.Push, auth.Admin}, "look": {auth.Read}, "twice": {auth.Read}, "send": {auth.Push},
-	} {
+		With(auth.APIKey{Name: "both", Rights: []string{auth.Read}}, "twice").
+		With(auth.APIKey{Name: "shop", Rights: []string{auth.Push}}, "send")
+	for secret, rights := range map[string][]string{"all": {auth.Read, auth.Push, auth.Admin}, "twice": {auth.Read}, "send": {auth.Push}} {
 		key := keys.Find(secret)
 		for _, right := range []string{auth.Read, auth.Push, auth.Admin} {
 			err := key.CheckRight(right)
@@ -66,11 +65,23 @@ func TestRightsOfAPIKeys(t *testing.T) {
 	}
 }
 
-func TestWithAcceptsNilAsEmptySet(t *testing.T) {
+func TestLimitedAPIKeyHasItsRightsOnlyForItsOwnKeys(t *testing.T) {
 	t.Parallel()
-	var empty *auth.APIKeys
-	keys := empty.With(map[string]string{"shop": "send"}, auth.Push)
-	if key := keys.Find("send"); keys.Len() != 1 || key == nil || key.Name != "shop" {
-		t.Errorf("With returned %d API keys, and Find = %v, want only shop", keys.Len(), key)
+	key := &auth.APIKey{Name: "billing", Rights: []string{auth.Push}, Prefixes: []string{"billing:", "inbox:billing#"}}
+	for _, right := range []string{auth.Read, auth.Push, auth.Admin, auth.AnyRight} {
+		if key.CheckRight(right) == nil {
+			t.Errorf("CheckRight(%q) admits an API key with prefixes", right)
+		}
+	}
+	for name, isOwn := range map[string]bool{
+		"billing:": true, "billing:1": true, "inbox:billing#ada": true,
+		"": false, "billing": false, "Billing:1": false, "$billing:1": false, "a:billing:1": false, "inbox:billing": false,
+	} {
+		if err := key.CheckKey(auth.Push, name); (err == nil) != isOwn {
+			t.Errorf("CheckKey(push, %q) = %v", name, err)
+		}
+		if key.CheckKey(auth.Read, name) == nil {
+			t.Errorf("CheckKey(read, %q) admits an API key that may only push", name)
+		}
 	}
 }

@@ -33,10 +33,11 @@ func (p *Plan) LacksOnlySecrets() bool {
 // arguments are the secrets that the node already has, or "". Each secret must be the same in the
 // node's file and in backend.env, so a new secret is generated only if neither has one.
 func (p *Plan) WriteMissingSecrets(jwtSecret, apiKey string) ([]string, error) {
-	for path, secret := range map[string]string{p.JWTSecretFile: jwtSecret, p.APIKeysFile: apiKey} {
-		if secret == "" && exists(path) {
-			return nil, fmt.Errorf("%s has no usable secret; correct or delete that file", path)
-		}
+	if jwtSecret == "" && exists(p.JWTSecretFile) {
+		return nil, fmt.Errorf("%s has no usable secret; correct or delete that file", p.JWTSecretFile)
+	}
+	if apiKey == "" && exists(p.APIKeysFile) {
+		return nil, fmt.Errorf("%s has no usable secret with full access; add a line NAME:SECRET, or delete that file", p.APIKeysFile)
 	}
 	if exists(p.VariablesFile) {
 		variables, err := readVariables(p.VariablesFile)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"slices"
 	"time"
 
 	"gopush/internal/config"
@@ -19,12 +18,14 @@ const TestKeyName = "gopushtest"
 // removalTimeout limits the removal of a test node's data.
 const removalTimeout = 30 * time.Second
 
-// IsTestNode reports whether the node has an API key with the name TestKeyName.
+// IsTestNode reports whether the node has an API key with full access and the name TestKeyName.
 func IsTestNode(cfg *config.Config) bool { return testSecret(cfg) != "" }
 
 func testSecret(cfg *config.Config) string {
-	if i := slices.IndexFunc(cfg.APIKeys, func(key config.APIKey) bool { return key.Name == TestKeyName }); i >= 0 {
-		return cfg.APIKeys[i].Secret
+	for _, key := range cfg.FullAPIKeys() {
+		if key.Name == TestKeyName {
+			return key.Secret
+		}
 	}
 	return ""
 }

@@ -39,7 +39,7 @@ func (s *Service) Routes() []web.Route {
 	return []web.Route{
 		{Pattern: "GET /v1/keys/{key}/inbox", Backend: true, JSON: h.servePage},
 		{Pattern: "POST /v1/keys/{key}/inbox", Backend: true, JSON: h.serveChange},
-		{Pattern: "GET /v1/keys/{key}/receipts", Backend: true, Right: auth.Read, JSON: s.serveList},
+		{Pattern: "GET /v1/keys/{key}/receipts", Backend: true, Right: auth.Read, ConcernsOneKey: true, JSON: s.serveList},
 		{Pattern: "POST /v1/keys/{key}/receipts", Backend: true, JSON: s.serveMarkRead},
 		{Pattern: "DELETE /v1/keys/{key}/receipts", Backend: true, Audit: "forget receipts", JSON: s.serveForget},
 		{Pattern: "POST /v1/users/{user}/unread", Backend: true, Right: auth.Read, JSON: s.serveUserCounts},

@@ -16,7 +16,7 @@ func (s *Service) Routes() []web.Route {
 	return []web.Route{
 		// The list has payloads, so it needs the right admin.
 		{Pattern: "GET /v1/keys/{key}/scheduled", Backend: true, JSON: s.serveList},
-		{Pattern: "DELETE /v1/keys/{key}/scheduled", Backend: true, Right: auth.Push, Serve: s.serveCancel},
+		{Pattern: "DELETE /v1/keys/{key}/scheduled", Backend: true, Right: auth.Push, ConcernsOneKey: true, Serve: s.serveCancel},
 	}
 }
 

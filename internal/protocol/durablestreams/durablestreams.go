@@ -81,8 +81,8 @@ type request struct {
 // clients on a public listener.
 func (s *Server) AdminRoutes(ln *gateway.Listener) []web.Route {
 	return []web.Route{
-		{Pattern: "PUT " + path, Backend: true, Right: auth.Push, Serve: s.handler(ln, s.create)},
-		{Pattern: "POST " + path, Backend: true, Right: auth.Push, Serve: s.handler(ln, forBackends(s.append))},
+		{Pattern: "PUT " + path, Backend: true, Right: auth.Push, ConcernsOneKey: true, Serve: s.handler(ln, s.create)},
+		{Pattern: "POST " + path, Backend: true, Right: auth.Push, ConcernsOneKey: true, Serve: s.handler(ln, forBackends(s.append))},
 		{Pattern: "DELETE " + path, Backend: true, Serve: s.handler(ln, s.delete)},
 		{Pattern: "GET " + path, Serve: s.handler(ln, forBackends(s.read))},
 		{Pattern: "HEAD " + path, Backend: true, Serve: s.handler(ln, forBackends(s.describe))},

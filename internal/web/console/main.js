@@ -114,14 +114,19 @@ function signIn(problem = "") {
     h("h1", {}, `gopush at ${location.hostname}`), h("p", {class: "muted"}, "This listener needs an API key."),
     h("label", {for: "secret"}, "API key"), key, problem ? h("p", {class: "bad", role: "alert"}, problem) : null,
     isSecureContext ? null : h("p", {class: "warn"}, "This connection is not encrypted: others on the network can read the API key. Use HTTPS or an SSH tunnel."), h("button", {class: "primary"}, "Sign in"),
-    h("p", {class: "muted small"}, "Enter the secret of an API key. This tab remembers it until you close the tab. An API key from ", h("code", {}, "api_keys"), " has full access, and an API key from ",
-      h("code", {}, "api_keys_read"), " has read-only access.")));
+    h("p", {class: "muted small"}, "Enter the secret of an API key. This tab remembers it until you close the tab. The API key needs full access, or the permission ",
+      h("code", {}, "read"), " for read-only access.")));
   key.focus();
 }
 
 async function begin() {
   try {
-    me.become(await get("/v1/me"));
+    const {prefixes, ...rights} = await get("/v1/me");
+    if (prefixes) {
+      keep("");
+      return signIn("This API key is limited to some keys. The console needs an API key without prefixes.");
+    }
+    me.become(rights);
   } catch (error) {
     const was = apiKey();
     if (lacksKey(error) || was && error.status < 500) {
@@ -137,7 +142,7 @@ async function begin() {
   }
   if (!me.reads) {
     keep("");
-    return signIn("This API key may only push. Use an API key from api_keys or api_keys_read.");
+    return signIn("This API key may only push. Use an API key that may read.");
   }
   document.body.dataset.signedin = "yes";
   document.body.dataset.rights = me.admin ? "all" : "read";

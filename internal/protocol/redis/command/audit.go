@@ -47,8 +47,8 @@ func (c *call) auditIfDestructive() {
 // adminName returns the name under which an admin appears in the log.
 func (s *Session) adminName() string {
 	name := ""
-	if s.is(apiKey) && s.extra.apiKey.key != nil {
-		name = s.extra.apiKey.key.String()
+	if key := s.apiKey(); key != nil {
+		name = key.String()
 	}
 	return trust.AdministratorName(name, s.caller())
 }

@@ -268,6 +268,7 @@ func (c *Session) SkipFinished(dst []byte) (reply []byte, size int) {
 	}
 	for from := len(dst); len(dst) == from && c.pipeline() != nil && p.steps[0].done; c.advancePipeline() {
 		dst, size = append(dst, p.steps[0].reply...), size+p.steps[0].size
+		c.countRequest()
 	}
 	return dst, size
 }

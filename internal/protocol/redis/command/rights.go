@@ -11,6 +11,13 @@ type APIKey interface {
 	// CheckRight returns nil if the API key has the right, which is "read", "push" or "admin".
 	// Otherwise it returns an error that explains the refusal.
 	CheckRight(right string) error
+
+	// IsLimited reports whether the API key has its rights only for some keys. CheckRight then
+	// always fails, and only CheckKey can admit a command.
+	IsLimited() bool
+	CheckKey(right, key string) error
+
+	CountRequest()
 }
 
 // The rights of API keys.
@@ -58,14 +65,37 @@ func containsWord(list, name string) bool {
 // checkRight reports whether the session has the given right. If not, it writes an error reply.
 // Only sessions with an API key can lack a right.
 func (c *call) checkRight(right string) bool {
-	if right == "" || !c.session.is(apiKey) || c.session.extra.apiKey.key == nil {
+	key := c.session.apiKey()
+	if right == "" || key == nil {
 		return true
 	}
-	err := c.session.extra.apiKey.key.CheckRight(right)
+
+	// Pushes are the only commands for a limited API key. Their first argument is their only key.
+	var err error
+	if right == pushRight && key.IsLimited() {
+		err = key.CheckKey(right, string(c.args[1]))
+	} else {
+		err = key.CheckRight(right)
+	}
 	if err != nil {
 		c.error("NOPERM " + err.Error())
 	}
 	return err == nil
+}
+
+// apiKey returns the API key with which the session has authenticated, or nil.
+func (c *Session) apiKey() APIKey {
+	if !c.is(apiKey) {
+		return nil
+	}
+	return c.extra.apiKey.key
+}
+
+// countRequest counts a finished command for the session's API key, if it has one.
+func (c *Session) countRequest() {
+	if key := c.apiKey(); key != nil {
+		key.CountRequest()
+	}
 }
 
 // findAPIKey returns the API key whose secret has the given SHA-256. A nil result means that no
@@ -77,8 +107,9 @@ func (s *Server) findAPIKey(hash [sha256.Size]byte) APIKey {
 	return s.cfg.Rights(hash)
 }
 
-// lostRight reports whether an API key has lost a right. The parameter "before" is the old version
-// of the API key, and the parameter "now" is its current version.
+// lostRight reports whether an API key has lost a right for all keys. The parameter "before" is the
+// old version of the API key, and the parameter "now" is its current version. A limited API key
+// needs no such check, because none of its commands lasts.
 func lostRight(before, now APIKey) bool {
 	if before == nil || now == nil {
 		return before != now

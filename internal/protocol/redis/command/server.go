@@ -50,6 +50,7 @@ func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []by
 		return reply[:len(dst)]
 	}
 	c.advancePipeline()
+	c.countRequest()
 	s.Stats.Commands.Add(1)
 	s.Stats.countReply(reply[len(dst):])
 	step.Mute = c.advanceMute()

@@ -1592,6 +1592,8 @@ export interface components {
             name?: string;
             /** @description Any of read, push and admin */
             rights: string[];
+            /** @description If present, the rights apply only to the keys that begin with one of these */
+            prefixes?: string[];
         };
         Status: {
             /**
