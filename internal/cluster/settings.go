@@ -32,7 +32,7 @@ type settingsWatcher struct {
 
 // watchSettings compares this node's settings with those of the linked nodes until ctx ends. It
 // also announces changes of this node's Hello.
-func watchSettings(ctx context.Context, self *localNode, hello func() link.Hello) {
+func watchSettings(ctx context.Context, self *localNode, hello func() link.Hello, r *rotations) {
 	w := settingsWatcher{
 		localNode:     self,
 		hello:         hello,
@@ -42,7 +42,19 @@ func watchSettings(ctx context.Context, self *localNode, hello func() link.Hello
 	}
 	for range sleep.Ticks(ctx, w.beat) {
 		w.check()
+		r.update(w.log, w.announced.Digests, w.linkedDigests())
 	}
+}
+
+// linkedDigests returns the digests of the linked nodes, by name.
+func (w *settingsWatcher) linkedDigests() map[string]link.Digests {
+	all := map[string]link.Digests{}
+	for _, l := range w.links.All() {
+		if h, _ := l.Hello(); l.Up() && l.Name() != w.announced.Name {
+			all[l.Name()] = h.Digests
+		}
+	}
+	return all
 }
 
 func (w *settingsWatcher) check() {

@@ -142,6 +142,9 @@ func (m *monitor) Space() *admin.Space { return admin.NewSpace(m.quota.Report())
 // Risks implements admin.Monitor.
 func (m *monitor) Risks() []health.Problem {
 	problems := slices.Concat(m.jwt.risks(), m.settings.loopbackRisks(), m.strangers.risks(), m.storage.damageProblems(), m.storage.lossRisks(m.started))
+	if m.member != nil {
+		problems = append(problems, m.member.rotationRisks()...)
+	}
 	if pending := m.settings.pending.Load(); pending != nil {
 		problems = append(problems, *pending)
 	}

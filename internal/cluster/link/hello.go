@@ -30,6 +30,9 @@ type Hello struct {
 	// Limits holds the node's configured limits, by name of the setting. They may differ between
 	// nodes, because operators change them one node at a time.
 	Limits map[string]string `json:"limits,omitempty"`
+	// Digests stands for the secrets that the node accepts. They differ between nodes during a
+	// rotation.
+	Digests Digests `json:"digests,omitempty"`
 
 	// Only nodes with a static registry set ListWeight and Owners.
 	ListWeight int `json:"list_weight,omitempty"` // the sender's weight in its own static list

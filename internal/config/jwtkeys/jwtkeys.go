@@ -20,7 +20,11 @@ import (
 type Loader struct {
 	Verifier *auth.JWT
 	Log      *slog.Logger
-	state    atomic.Pointer[jwtState]
+	// OnUse, if not nil, is called with the two sections whenever their keys have been read and are
+	// in use.
+	OnUse func(all, subscriptions config.JWTSettings)
+
+	state atomic.Pointer[jwtState]
 
 	mu    sync.Mutex     // held while the verification keys are replaced; guards the fields below
 	cfg   *config.Config // the configuration that names the key files
@@ -57,6 +61,9 @@ func (k *Loader) reloadLocked(ctx context.Context, cfg *config.Config) error {
 		return err
 	}
 	k.cfg, k.watch = cfg, watch
+	if k.OnUse != nil {
+		k.OnUse(all, subscriptions)
+	}
 	k.state.Store(&jwtState{since: time.Now(), warnings: cfg.AccessWarnings()})
 	return nil
 }
