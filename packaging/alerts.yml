@@ -304,6 +304,17 @@ groups:
             "gopush top" names the cause. Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for events_keep, and sends them when the backend accepts them again. If the backend refuses one event, delete that event; see docs/features/events.md.
           manual: docs/features/events.md#failures
 
+      # GopushWebhookFails covers a webhook that fails all the time.
+      - alert: GopushWebhookLags
+        expr: gopush_webhook_lag_seconds > 60 unless min_over_time(gopush_webhook_failing[5m]) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The webhook gets the events of {{ $labels.instance }} more than a minute late'
+          description: >-
+            Make the backend respond to the webhook before it does slow work, or find the cause of the many events. Events that wait for longer than events_keep are lost.
+          manual: docs/features/events.md#failures
+
       - alert: GopushPusherWebhookFails
         expr: gopush_pusher_webhook_failing == 1
         for: 2m

@@ -196,6 +196,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.AddFailure("gopush_webpush_failing", m.sender.Err)
 	metrics.AddFailure("gopush_phone_failing", m.sender.PhoneErr)
 	metrics.AddFailure("gopush_webhook_failing", m.events.webhookStats.Err)
+	metrics.Add("gopush_webhook_lag_seconds", m.events.webhookStats.LagSeconds)
 	metrics.AddFailure("gopush_pusher_webhook_failing", m.pusher.Err)
 	metrics.AddFailure("gopush_hook_failing", m.hooks.Err)
 	metrics.AddFailure("gopush_hook_refresh_failing", m.hooks.RefreshErr)

@@ -65,6 +65,11 @@ func alertCases() []alertCase {
 		{"GopushPhoneFails", "15m", "16m", seriesHistory{"gopush_phone_failing": "0x10 1x10"}},
 		{"GopushWebpushFails", "15m", "16m", seriesHistory{"gopush_webpush_failing": "0x10 1x10"}},
 		{"GopushWebhookFails", "15m", "16m", seriesHistory{"gopush_webhook_failing": "0x10 1x10"}},
+		// The webhook fails all the time, so only GopushWebhookFails may fire.
+		{"GopushWebhookFails", "15m", "40m", seriesHistory{"gopush_webhook_failing": "0x10 1x30", "gopush_webhook_lag_seconds": "0x10 30+60x30"}},
+		{"GopushWebhookLags", "15m", "16m", seriesHistory{"gopush_webhook_failing": "0x30", "gopush_webhook_lag_seconds": "60x10 61x10"}},
+		// The webhook fails now and then.
+		{"GopushWebhookLags", "15m", "16m", seriesHistory{"gopush_webhook_failing": "0x10 1 1 0 1 1 1 0", "gopush_webhook_lag_seconds": "0x10 90x10"}},
 		{"GopushPusherWebhookFails", "12m", "13m", seriesHistory{"gopush_pusher_webhook_failing": "0x10 1x10"}},
 		{"GopushRefreshHookFails", "15m", "16m", seriesHistory{"gopush_hook_refresh_failing": "0x10 1x10"}},
 		{"GopushHookFails", "15m", "16m", seriesHistory{"gopush_hook_failing": "0x10 1x10"}},

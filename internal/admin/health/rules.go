@@ -157,6 +157,9 @@ func serviceRules() []rule {
 			atLevel(Warning, detectFailure("gopush_webhook_failing", "The webhook gets no events from {node}")),
 			"Repair the backend, or correct webhook.url and webhook.secret. The node keeps the events for events_keep, and sends them when the backend accepts them again. If the backend refuses one event, delete that event; see docs/features/events.md.",
 		}, {
+			"webhook_lags", 0, atLevel(Warning, detectWebhookLag),
+			"Make the backend respond to the webhook before it does slow work, or find the cause of the many events. Events that wait for longer than events_keep are lost.",
+		}, {
 			"pusher_webhook_fails", 0,
 			atLevel(Warning, detectFailure("gopush_pusher_webhook_failing", "The webhook of a Pusher app does not get all events from {node}, and they are given up after 5 minutes")),
 			"Repair the backend, or correct webhook_url and the secret of the app. If the backend cannot handle some kinds of events, leave them out of webhook_events.",
@@ -392,6 +395,14 @@ func detectFailure(metric, sentence string) func(*Metrics) string {
 		}
 		return withCause(sentence, m.reason(metric))
 	}
+}
+
+// detectWebhookLag leaves a webhook that fails to the rule webhook_fails.
+func detectWebhookLag(m *Metrics) string {
+	if lag := m.Value("gopush_webhook_lag_seconds"); lag > 60 && m.Value("gopush_webhook_failing") != 1 {
+		return "The webhook gets the events of {node} more than a minute late."
+	}
+	return ""
 }
 
 func detectRejectedOutboxRows(m *Metrics) string {

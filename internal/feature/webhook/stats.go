@@ -36,6 +36,14 @@ func (s *Stats) Err() error {
 	return nil
 }
 
+// LagSeconds returns the age of the oldest event that waits for the webhook, or 0.
+func (s *Stats) LagSeconds() float64 {
+	if oldest := s.oldest.Load(); oldest != 0 {
+		return max(time.Since(time.UnixMilli(oldest)).Seconds(), 0)
+	}
+	return 0
+}
+
 // Register registers the metrics.
 func (s *Stats) Register(reg prometheus.Registerer) {
 	metric.Counters(reg, "gopush_webhook_requests_total", "Requests to the webhook, by outcome: accepted (status 2xx) or failed.",
@@ -43,10 +51,5 @@ func (s *Stats) Register(reg prometheus.Registerer) {
 	metric.Counter(reg, "gopush_webhook_events_total", "Events that the webhook has accepted.", &s.Events)
 	metric.Counter(reg, "gopush_webhook_losses_total", "Times that the webhook was sent events.lost, because it had missed events.", &s.Losses)
 	metric.Failing(reg, "gopush_webhook_failing", "1 if this node sends the webhook and its last attempt has failed, otherwise 0.", s.Err)
-	metric.Gauge(reg, "gopush_webhook_lag_seconds", "Age of the oldest event that waits for the webhook. It is 0 if none waits, or if another node sends the webhook.", func() float64 {
-		if oldest := s.oldest.Load(); oldest != 0 {
-			return max(time.Since(time.UnixMilli(oldest)).Seconds(), 0)
-		}
-		return 0
-	})
+	metric.Gauge(reg, "gopush_webhook_lag_seconds", "Age of the oldest event that waits for the webhook. It is 0 if none waits, or if another node sends the webhook.", s.LagSeconds)
 }
