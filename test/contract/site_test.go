@@ -53,12 +53,16 @@ const (
 	inMemory storeKind = iota
 	onDisk
 	inRedis
+	inPostgres
 	// inSlowRedis is a Redis behind site.storeProxy. The proxy runs in the process of the tests. If
 	// that process is busy for two seconds, the node gives up on Redis, so set scenario.needsQuiet.
 	inSlowRedis
 	// inSlowPostgres is a PostgreSQL behind site.storeProxy.
 	inSlowPostgres
 )
+
+// allStores has each of the product's stores by its name.
+var allStores = map[string]storeKind{"memory": inMemory, "embedded": onDisk, "redis": inRedis, "postgres": inPostgres}
 
 // A site is a node with the services that it calls.
 type site struct {
@@ -94,6 +98,9 @@ func startSite(t *testing.T, s settings) *site {
 	}
 	if s.store == inSlowRedis {
 		w.startStoreProxy(t, w.storeAddr)
+	}
+	if s.store == inPostgres {
+		w.postgres = server.SharedPostgres(t)
 	}
 	if s.store == inSlowPostgres {
 		db := server.SharedPostgres(t)
@@ -179,7 +186,7 @@ events = %[3]t
 		b.WriteString("store = \"memory\"\n")
 	case inRedis, inSlowRedis:
 		fmt.Fprintf(&b, "store = \"redis\"\nredis.address = %q\ncluster.session_timeout = \"1m\"\n", w.storeAddr)
-	case inSlowPostgres:
+	case inPostgres, inSlowPostgres:
 		fmt.Fprintf(&b, "store = \"postgres\"\npostgres.url = %q\npostgres.schema = %q\n", w.postgres.URL(), w.postgres.Schema)
 		b.WriteString("cluster.session_timeout = \"1m\"\n")
 	}
@@ -271,6 +278,26 @@ func (w *site) restore() {
 	w.node.Kill()
 	w.runCommand("restore", w.backup, "--data", filepath.Join(dir, "data"))
 	w.startNode(w.node.T, dir)
+}
+
+// emptyStore makes the store lose all data. Only Redis does that while the node runs.
+func (w *site) emptyStore() {
+	t := w.node.T
+	if w.redis != nil {
+		if err := w.redis.FlushAll(t.Context()).Err(); err != nil {
+			t.Fatal(err)
+		}
+		w.awaitStore()
+		return
+	}
+
+	if err := w.node.Terminate(); err != nil {
+		t.Fatal(err)
+	}
+	if w.postgres != nil {
+		w.postgres.Exec("DROP SCHEMA " + w.postgres.Schema + " CASCADE")
+	}
+	w.startNode(t, t.TempDir())
 }
 
 func (w *site) runCommand(args ...string) {

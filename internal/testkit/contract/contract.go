@@ -157,5 +157,11 @@ func (p *Path) IsLive() bool {
 	return p.Kind == Subscription || p.Kind == Notification || p.Kind == Notice
 }
 
+// IsGapNotice reports whether a frame tells the client that messages are missing.
+func (p *Path) IsGapNotice(frame string) bool {
+	frames := []string{frame}
+	return find(frames, p.gap) != nil && find(frames, p.noGap) == nil
+}
+
 // CanBeBusy reports whether a connection of the path can have another request in progress.
 func (p *Path) CanBeBusy() bool { return p.occupy != nil }
