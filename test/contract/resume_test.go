@@ -25,11 +25,12 @@ func TestResumeFromEveryPosition(t *testing.T) {
 	resumeOnEveryStore(t, "")
 }
 
-// The release must meet the same expectations, which shows that they are not those of today's code.
+// Version 0.14.0 resumes in another way, and must meet the same expectations. That shows that they
+// do not come from today's code.
 func TestReleaseResumesFromEveryPosition(t *testing.T) {
 	testenv.Slow(t)
 	testenv.Repetition(t)
-	resumeOnEveryStore(t, server.Released(t))
+	resumeOnEveryStore(t, server.Release(t, "0.14.0"))
 }
 
 const cacheNamespace = `[[namespace]]
@@ -92,7 +93,11 @@ func playAndResume(t *testing.T, w *site, seed uint64) {
 		h.noteLoss()
 		h.play(n / 3 * 5) // The first histories end with the loss.
 	}
-	play(0)
+	play(0) // This waits for the last expiry.
+	if w.settings.binary != "" {
+		// Version 0.14.0 did not report that the store has lost the record of a cache.
+		histories = slices.DeleteFunc(histories, func(h *history) bool { return h.isCache() && h.beforeLoss == len(h.entries) })
+	}
 	check()
 }
 
