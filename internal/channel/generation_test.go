@@ -484,7 +484,7 @@ func TestLateAppendAfterEarlyResumeDisconnects(t *testing.T) {
 			a.Resync("k")
 			synctest.Wait()
 			s.failInfo.Store(false)
-			if page, err := a.Resume(t.Context(), "k", 0, true); err != nil || len(page.Messages) != 1 {
+			if page, err := a.Resume(t.Context(), "k", 0); err != nil || len(page.Messages) != 1 {
 				t.Fatalf("Resume returned %+v, %v; want one message", page, err)
 			}
 			if isStored {

@@ -53,8 +53,8 @@ func TestSlowReadDoesNotHideLaterPush(t *testing.T) {
 	t.Parallel()
 	reads := map[string]func(context.Context, *channel.Hub){
 		"load":         func(ctx context.Context, h *channel.Hub) { h.Load(ctx, "k") },
-		"resume":       func(ctx context.Context, h *channel.Hub) { h.Resume(ctx, "k", 0, true) },
-		"short resume": func(ctx context.Context, h *channel.Hub) { h.ResumeShort(ctx, "k", 0, true) },
+		"resume":       func(ctx context.Context, h *channel.Hub) { h.Resume(ctx, "k", 0) },
+		"short resume": func(ctx context.Context, h *channel.Hub) { h.ResumeShort(ctx, "k", 0) },
 	}
 	forgets := map[string]func(*testing.T, *channel.Hub){
 		"change of the ring": func(_ *testing.T, h *channel.Hub) { h.UpdateOwnership() },

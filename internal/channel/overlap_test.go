@@ -172,7 +172,7 @@ func TestHighestIDCoversUnnoticedProcess(t *testing.T) {
 func TestColdChannelPostsMessageOfUnnoticedProcess(t *testing.T) {
 	t.Parallel()
 	for want, use := range map[string]func(*testing.T, *channel.Hub){
-		"foreign":          func(t *testing.T, h *channel.Hub) { h.Resume(t.Context(), "k", 0, true) },
+		"foreign":          func(t *testing.T, h *channel.Hub) { h.Resume(t.Context(), "k", 0) },
 		"foreign stored":   func(t *testing.T, h *channel.Hub) { publish(t, h, push("k", " stored", time.Hour)) },
 		"foreign unstored": func(t *testing.T, h *channel.Hub) { publish(t, h, push("k", " unstored", 0)) },
 	} {
@@ -282,7 +282,7 @@ func TestSlowAppendWakesBlockingReadOfColdChannel(t *testing.T) {
 		"poll":         func(t *testing.T, h *channel.Hub) { h.ResyncAll(t.Context()) },
 		"notification": func(_ *testing.T, h *channel.Hub) { h.Resync("k") },
 		"duplicate":    func(t *testing.T, h *channel.Hub) { publish(t, h, p) },
-		"resume":       func(t *testing.T, h *channel.Hub) { h.Resume(t.Context(), "k", 0, true) },
+		"resume":       func(t *testing.T, h *channel.Hub) { h.Resume(t.Context(), "k", 0) },
 		"unstored push": func(t *testing.T, h *channel.Hub) {
 			h.Subscribe(0, "k", 1)
 			publish(t, h, push("k", "typing", 0))

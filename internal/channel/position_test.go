@@ -90,7 +90,7 @@ func TestFreshPositionOfAnIdleSingleNodeHasNoGap(t *testing.T) {
 		clock.advance(time.Second)
 
 		position := h.Position()
-		if page, err := h.Resume(t.Context(), "k", position, true); err != nil || page.HasGap() {
+		if page, err := h.Resume(t.Context(), "k", position); err != nil || page.HasGap() {
 			t.Errorf("after %v, Resume from a fresh position = %+v, %v, want no gap", idle, page, err)
 		}
 		if r := publish(t, h, push("k", "next", 0))[0]; r.Err != nil || r.ID <= position {

@@ -38,8 +38,8 @@ func openWithNet(t *testing.T, backend store.Store, isOwner bool) (h *channel.Hu
 
 func TestSafetyNetDeliversUnreportedMessage(t *testing.T) {
 	t.Parallel()
-	resume := func(ctx context.Context, h *channel.Hub) { h.Resume(ctx, "k", 0, true) }
-	resumeShort := func(ctx context.Context, h *channel.Hub) { h.ResumeShort(ctx, "k", 0, true) }
+	resume := func(ctx context.Context, h *channel.Hub) { h.Resume(ctx, "k", 0) }
+	resumeShort := func(ctx context.Context, h *channel.Hub) { h.ResumeShort(ctx, "k", 0) }
 	for name, test := range map[string]struct {
 		isOwner bool
 		act     func(context.Context, *channel.Hub)
@@ -78,7 +78,7 @@ func TestSafetyNetDoesNotOvertakeFeed(t *testing.T) {
 		c, _, _ := subscribe(t, owner, feed, "k", 1)
 		publish(t, owner, push("k", "unstored ", 0), push("k", "stored", time.Hour))
 
-		relay.ResumeShort(t.Context(), "k", 0, true)
+		relay.ResumeShort(t.Context(), "k", 0)
 		reads := backend.infos.Load()
 		time.Sleep(1500 * time.Millisecond)
 		for _, m := range feed.postedTo(c) {
@@ -159,7 +159,7 @@ func TestSafetyNetFindsLateAppend(t *testing.T) {
 				}
 				time.Sleep(10 * time.Second)
 				c, _, _ := subscribe(t, h, sinks[0], "k", 1)
-				h.Resume(t.Context(), "k", 0, true)
+				h.Resume(t.Context(), "k", 0)
 
 				time.Sleep(time.Minute)
 				if textOf(sinks[0].postedTo(c)) != "late" && h.Stats.GapDisconnects.Load() == 0 {
@@ -189,7 +189,7 @@ func TestSafetyNetFindsAppendOfPreviousProcess(t *testing.T) {
 		h, sinks := openHub(t, backend, 1, useDefaultTimeout)
 		runNet(t, h, 1)
 		subscribe(t, h, sinks[0], "k", 1)
-		h.Resume(t.Context(), "k", 0, true)
+		h.Resume(t.Context(), "k", 0)
 		time.Sleep(6 * time.Minute)
 		if n := h.Stats.Repairs.Load(); n != 1 {
 			t.Errorf("the net made %d repairs, want 1", n)
@@ -211,7 +211,7 @@ func TestLateAppendWakesBlockingRead(t *testing.T) {
 			h.Follow(sinks[0].id, "k", 1)
 			if hasSubscriber {
 				subscribe(t, h, sinks[0], "k", 1)
-				h.Resume(t.Context(), "k", 0, true)
+				h.Resume(t.Context(), "k", 0)
 			}
 
 			sinks[0].wakeUps.Store(0)

@@ -32,11 +32,7 @@ type Stats struct {
 	ClaimsRefused atomic.Int64
 	// Late counts the stored messages that were not sent to subscribers, because a message of the
 	// same key with a higher ID had already been emitted.
-	Late    atomic.Int64
-	Resumes atomic.Int64 // subscriptions that read missed messages from the store
-	// Gaps counts how often a resuming client was notified that some of the messages that it had
-	// missed no longer exist.
-	Gaps atomic.Int64
+	Late atomic.Int64
 	// CatchingUp is the number of keys whose missed messages are being read from the store now.
 	CatchingUp     atomic.Int64
 	GapDisconnects atomic.Int64 // times a key's subscribers were disconnected for a missed message
@@ -103,8 +99,6 @@ func (s *Stats) Register(reg prometheus.Registerer) {
 	registerCounter(reg, "gopush_pushes_stored_total", "Pushes whose message was stored.", nil, &s.Stored)
 	registerCounter(reg, "gopush_subscriptions_total", "Subscriptions that were started.", nil, &s.Subscribed)
 	registerCounter(reg, "gopush_unsubscriptions_total", "Subscriptions that ended.", nil, &s.Unsubscribed)
-	registerCounter(reg, "gopush_resumes_total", "Subscriptions that read missed messages from the store.", nil, &s.Resumes)
-	registerCounter(reg, "gopush_resume_gaps_total", "Gap notices sent to clients. A gap notice tells a client that some of the messages it missed are no longer stored.", nil, &s.Gaps)
 	registerCounter(reg, "gopush_appends_fenced_total", "Writes that the store refused because another node had written to the same key. The node retried each of these writes.", nil, &s.Conflicts)
 	registerCounter(reg, "gopush_keys_disowned_total", "Times this node took over a key for which the store recorded another node as the owner.", nil, &s.ClaimsRefused)
 	registerCounter(reg, "gopush_messages_late_total", "Messages that were found in the store after newer messages had already been sent. These late messages were not sent to connected subscribers.", nil, &s.Late)

@@ -73,7 +73,7 @@ func TestPushToUnknownKeyTakesOneRoundTrip(t *testing.T) {
 		if calls := s.calls.Load(); calls != 1 {
 			t.Errorf("the push made %d calls of the store, want 1", calls)
 		}
-		page, err := h.Resume(t.Context(), "k", 0, true)
+		page, err := h.Resume(t.Context(), "k", 0)
 		if err != nil || page.HasGap() || textOf(page.Messages) != "12" || page.Messages[1].Prev != first {
 			t.Errorf("Resume = %+v, %v, want both messages, the second with prev %d", page, err, first)
 		}
@@ -151,7 +151,7 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 // return the message before then, because the store's replicas may not have it yet, and a failover
 // could lose it.
 func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
-	page, err := h.Resume(t.Context(), "k", 0, true)
+	page, err := h.Resume(t.Context(), "k", 0)
 	if early := time.Until(answered); err != nil || early > 0 && len(page.Messages) > 0 {
 		t.Errorf("Resume = %+v, %v, %v before the append returned", page, err, early)
 	}

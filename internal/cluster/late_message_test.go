@@ -78,7 +78,7 @@ func TestUnknownAppendReachesLaterRelay(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		relay.subscribe(t, key)
-		page, err := relay.Resume(t.Context(), key, first.ID, true)
+		page, err := relay.Resume(t.Context(), key, first.ID)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -198,7 +198,7 @@ func TestLateAppendBelowEstimatedFeedReachesRelay(t *testing.T) {
 
 			failing.isDown.Store(true)
 			relay.subscribe(t, key)
-			if _, err := relay.Resume(t.Context(), key, 0, true); err != nil {
+			if _, err := relay.Resume(t.Context(), key, 0); err != nil {
 				t.Fatal(err)
 			}
 			if ownerReadsFirst {

@@ -16,9 +16,9 @@ type heldReads struct {
 	released chan struct{}
 }
 
-func (h heldReads) Resume(ctx context.Context, key string, after int64, first bool) (channel.Page, error) {
+func (h heldReads) Resume(ctx context.Context, key string, after int64) (channel.Page, error) {
 	<-h.released
-	return h.Keys.Resume(ctx, key, after, first)
+	return h.Keys.Resume(ctx, key, after)
 }
 
 func TestDrainDeliversMessagesThatWaitBehindTheFirstRead(t *testing.T) {

@@ -54,7 +54,7 @@ type gatedHub struct {
 	*gate
 }
 
-func (d gatedHub) ResumeShort(context.Context, string, int64, bool) (channel.Page, error) {
+func (d gatedHub) ResumeShort(context.Context, string, int64) (channel.Page, error) {
 	d.pass()
 	return channel.Page{}, channel.ErrNotShort
 }

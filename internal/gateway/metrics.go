@@ -25,6 +25,8 @@ func (g *Gateway) Register(reg prometheus.Registerer) {
 	counter(reg, "gopush_heartbeats_total", "Heartbeats that the node has replied to.", nil, &s.Heartbeats)
 	counter(reg, "gopush_deliveries_total", "Messages queued for connected subscribers at the time of the push. A message counts once per subscriber.", nil, &s.Delivered)
 	counter(reg, "gopush_deliveries_resumed_total", "Missed messages that were queued for subscribers when they resumed.", nil, &s.Resent)
+	counter(reg, "gopush_resumes_total", "Subscriptions that read missed messages from the store.", nil, &s.Resumes)
+	counter(reg, "gopush_resume_gaps_total", "Gap notices sent to clients. A gap notice tells a client that some of the messages it missed are no longer stored.", nil, &s.Gaps)
 	counter(reg, "gopush_dropped_slow_total", "Messages skipped for slow connections because of a policy in slow_consumers.", nil, &s.DroppedSlow)
 	counter(reg, "gopush_fell_behind_total", "Times a slow subscriber was switched from live delivery to reading its remaining messages from the store.", nil, &s.SwitchedToCatchUp)
 	counter(reg, "gopush_dropped_live_total", "Unstored messages dropped for subscribers that were catching up.", nil, &s.DroppedLive)

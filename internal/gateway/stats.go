@@ -19,6 +19,8 @@ type Stats struct {
 	Heartbeats        atomic.Int64 // heartbeats answered
 	Delivered         atomic.Int64 // live messages written to or queued for connections
 	Resent            atomic.Int64 // missed messages written to or queued for connections
+	Resumes           atomic.Int64 // catch-ups that have begun
+	Gaps              atomic.Int64 // gap notices, including those in the answers to subscriptions
 	DroppedSlow       atomic.Int64 // messages skipped for slow connections
 	SwitchedToCatchUp atomic.Int64 // times that a slow connection switched to catch-up
 	DroppedLive       atomic.Int64 // unstored messages dropped for connections during catch-up

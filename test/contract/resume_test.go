@@ -113,6 +113,8 @@ type resumer struct {
 
 // resumeFromEveryPosition lets all clients catch up, and then pushes one more message.
 func (h *history) resumeFromEveryPosition() {
+	node := h.room.c.node()
+	countedBefore := node.MetricValue("gopush_resume_gaps_total")
 	var resumers []*resumer
 	for _, p := range contract.Paths() {
 		if !h.suits(p) {
@@ -133,12 +135,20 @@ func (h *history) resumeFromEveryPosition() {
 	}
 
 	h.push(entry{}, "expire=3600", 0)
+	notices := 0
 	for _, r := range resumers {
 		if r.path.IsLive() {
 			r.await(func(got transcript) bool { return slices.Contains(got, len(h.entries)-1) })
 			r.check()
+			notices += r.transcript().notices()
 		}
 		r.client.Disconnect()
+	}
+
+	// A cache without a value is no gap for the metric, and version 0.14.0 missed some notices.
+	counted := int(node.MetricValue("gopush_resume_gaps_total") - countedBefore)
+	if counted != notices && !h.isCache() && h.room.c.site.settings.binary == "" {
+		node.T.Errorf("%s: the node has counted %d gap notices, and sent %d", h.room.c.name, counted, notices)
 	}
 }
 
@@ -318,6 +328,10 @@ func transcriptOf(p *contract.Path, client *contract.Client) (got transcript) {
 // messages returns the numbers of the messages.
 func (t transcript) messages() []int {
 	return slices.DeleteFunc(slices.Clone(t), func(item int) bool { return item < 0 })
+}
+
+func (t transcript) notices() int {
+	return len(slices.DeleteFunc(slices.Clone(t), func(item int) bool { return item != notice }))
 }
 
 func (t transcript) String() string {

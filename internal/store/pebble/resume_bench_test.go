@@ -42,7 +42,7 @@ func BenchmarkResume(b *testing.B) {
 				if key < clients {
 					id = last[key] - c.behind
 				}
-				p, err := h.Resume(context.Background(), keyName(key), id, true)
+				p, err := h.Resume(context.Background(), keyName(key), id)
 				if err != nil || len(p.Messages) != c.want || !p.Last {
 					b.Fatalf("Resume = %d messages, last %v, %v; want %d", len(p.Messages), p.Last, err, c.want)
 				}

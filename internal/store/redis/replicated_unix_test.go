@@ -26,7 +26,7 @@ func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
 	if err := appendTo(s, entry("old", message.IDAt(time.Now().Add(-time.Hour)), 0)); err != nil {
 		t.Fatal(err)
 	}
-	type resume func(context.Context, string, int64, bool) (channel.Page, error)
+	type resume func(context.Context, string, int64) (channel.Page, error)
 	resumes := map[string]resume{}
 	for role, owns := range map[string]bool{"owner": true, "relay": false} {
 		h, err := channel.Open(t.Context(), channel.Config{Store: s, Node: role, Owns: func(string) bool { return owns }})
@@ -39,7 +39,7 @@ func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
 		t.Helper()
 		for name, resume := range resumes {
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-			if page, err := resume(ctx, key, 0, true); err != nil || len(page.Messages) != 1 {
+			if page, err := resume(ctx, key, 0); err != nil || len(page.Messages) != 1 {
 				t.Errorf("%s of %q returned %d messages and %v, want 1 message", name, key, len(page.Messages), err)
 			}
 			cancel()
@@ -56,7 +56,7 @@ func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
 	})
 	for name, resume := range resumes {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		if page, err := resume(ctx, "k", 0, true); !errors.Is(err, store.ErrUnavailable) {
+		if page, err := resume(ctx, "k", 0); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("%s returned %d messages and %v, want ErrUnavailable", name, len(page.Messages), err)
 		}
 		cancel()
