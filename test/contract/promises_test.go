@@ -172,6 +172,12 @@ func promises() []promise {
 			},
 		},
 		{
+			name: "Reading", page: "#reading-while-the-backend-writes",
+			text: "A client that reads while the backend writes lacks no stored message, and gets no needless gap notice.",
+			// The keys are short. The tests of the stores cover a key with 1,000 messages.
+			scenarios: readingScenarios(),
+		},
+		{
 			name: "Limits", page: "../operate/capacity.md#plan-memory-and-disk",
 			text: "Oversized input is refused, and stalled clients stay within the planned memory.",
 			// No test covers other input than keys and messages, long lists of members, or notices

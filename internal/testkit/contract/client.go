@@ -87,6 +87,9 @@ func (c *Client) start(request func(*Client) bool) {
 	c.tasks.Go(func() { answer <- request(c) })
 }
 
+// IsAnswered reports whether Answer would return without waiting.
+func (c *Client) IsAnswered() bool { return len(c.answer) > 0 }
+
 // Answer waits for the answer to the request of Send, and reports whether the node has accepted it.
 // A closed connection counts as a refusal.
 func (c *Client) Answer() bool {
