@@ -27,8 +27,9 @@ func runDocsBlock(t *testing.T, dir, fence string, replace ...string) {
 // readAPIKey returns the secret of the only API key in the file api-keys of dir.
 func readAPIKey(t *testing.T, dir string) string {
 	t.Helper()
-	_, secret, _ := strings.Cut(string(readFile(t, filepath.Join(dir, "api-keys"))), ":")
-	return strings.TrimSpace(secret)
+	firstLine, _, _ := strings.Cut(string(readFile(t, filepath.Join(dir, "api-keys"))), "\n")
+	_, secret, _ := strings.Cut(firstLine, ":")
+	return secret
 }
 
 // backend calls the admin API of a cluster, as an application's backend would.
