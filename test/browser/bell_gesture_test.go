@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 // These tests check that one gesture acts once in the bell, and on what the user has seen.
@@ -257,5 +258,56 @@ func TestBellActsOnceForAKeyThatIsHeld(t *testing.T) {
 		p.awaitRows("*b *a")
 		enter(false)
 		p.awaitRows("b *a")
+	})
+}
+
+// A long notification shows its whole text after a click or a key, but no row changes its height
+// between a press and its release.
+func TestBellTakesEachPressBesideLongNotifications(t *testing.T) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		p := bellPage{site: startSDKSite(t), root: "document"}
+		for _, title := range []string{"a", "b", "c", "d", "e"} {
+			p.site.node.PushID("news:1", `{"title":"`+title+`","text":"1\n2\n3\n4\n5\n6\n7\n8"}`, "")
+		}
+		p.site.network.SetDelay(100 * time.Millisecond)
+		p.tab = p.site.open(b.newTab(t), "ada", "", `renderInbox({keys: ["news:1"], defaultOpen: true})`)
+		p.resize(800, 700)
+		p.awaitRows("*e *d *c *b *a")
+		p.evaluate(freezeClock)
+
+		press := func(selector string) {
+			t.Helper()
+			const heights = `[...document.querySelectorAll(".gopush-item")].map((row) => row.offsetHeight).join()`
+			x, y, _ := strings.Cut(p.await(`((r) => !document.getAnimations().length && Math.round(r.x + r.width / 2) + " " + Math.round(r.y + r.height / 2))
+				(document.querySelector(`+quoteJS(selector)+`).getBoundingClientRect())`), " ")
+			before := p.evaluate("clock += 1000, " + heights)
+
+			// The pause keeps WebDriver from counting a double click.
+			down, up := jsonObject{"type": "pointerDown", "button": 0}, jsonObject{"type": "pointerUp", "button": 0}
+			p.perform("pointer", jsonObject{"type": "pause", "duration": 700}, jsonObject{"type": "pointerMove", "x": json.Number(x), "y": json.Number(y)}, down)
+			p.expectValue(heights, before)
+			p.perform("pointer", up)
+		}
+		isWhole := func(row string) string {
+			return `((e) => e.scrollHeight <= e.clientHeight)(document.querySelector("li:nth-child(` + row + `) .gopush-text"))`
+		}
+
+		press("[aria-label=Archive]")
+		p.awaitRows("*d *c *b *a")
+		press("[aria-label=Archive]")
+		p.awaitRows("*c *b *a")
+
+		p.expectValue(isWhole("1"), "false")
+		press(".gopush-link")
+		p.await(isWhole("1"))
+		press("li:nth-child(2) [aria-label=Archive]")
+		p.awaitRows("c *a")
+
+		p.evaluate(`document.querySelector(".gopush-link").focus()`)
+		p.press("\ue015") // ArrowDown
+		p.await(isWhole("2"))
+		press("li:nth-child(2) [aria-label=Archive]")
+		p.awaitRows("c")
+		p.expectNoErrors()
 	})
 }

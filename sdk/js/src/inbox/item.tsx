@@ -31,12 +31,17 @@ export function Item<T>({
   const { isRead, isArchived, time } = message;
   const content = readContent(message.data, !!message.sender);
   const id = useId();
+  // A long text is shown in full after a click or a key, and then stays so. If that followed the
+  // focus, the rows would move between a press and its release, and the click would be lost.
+  const [isExpanded, setExpanded] = useState(false);
+  const expand = () => setExpanded(true);
 
   function open(event: MouseEvent, action?: InboxAction) {
     if (!isRead) onMark("read");
     if (action) onActionClick?.(message, event, action);
     else onItemClick?.(message, event);
-    if ((action || content.url) && !event.ctrlKey && !event.metaKey) onLeave();
+    if (!action && !content.url) expand();
+    else if (!event.ctrlKey && !event.metaKey) onLeave();
   }
 
   function markUnread() {
@@ -49,9 +54,13 @@ export function Item<T>({
   }
 
   // The link covers the content instead of containing it, so the app's content may have buttons.
-  const link = { className: "gopush-link", "aria-labelledby": id, onClick: open };
+  const link = { className: "gopush-link", "aria-labelledby": id, onClick: open, onKeyUp: expand };
   return (
-    <li className="gopush-item" data-unread={!isRead || undefined}>
+    <li
+      className="gopush-item"
+      data-unread={!isRead || undefined}
+      data-expanded={isExpanded || undefined}
+    >
       {content.url ? (
         <a {...link} href={content.url} rel="noreferrer" onAuxClick={readOnMiddleClick} />
       ) : (

@@ -127,7 +127,7 @@ export const styles: string = `
 .gopush-content { flex: 1; min-width: 0; overflow-wrap: anywhere; }
 .gopush-content :where(a, button, input, select, textarea, label, summary) { position: relative; }
 .gopush-title, .gopush-text { display: -webkit-box; overflow: hidden; -webkit-box-orient: vertical; -webkit-line-clamp: 4; white-space: pre-line; }
-.gopush-link:focus ~ .gopush-content :is(.gopush-title, .gopush-text) { -webkit-line-clamp: unset; }
+.gopush-item[data-expanded] :is(.gopush-title, .gopush-text) { -webkit-line-clamp: unset; }
 .gopush-item[data-unread] .gopush-title { font-weight: 600; }
 .gopush-text { margin-top: 1px; color: var(--_muted); }
 .gopush-buttons { display: flex; flex-wrap: wrap; gap: 6px; margin: 8px 0 6px; font-size: .93em; }
