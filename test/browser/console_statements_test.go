@@ -206,7 +206,7 @@ func consoleDialogs(t *testing.T, b *browser) {
 	p.awaitText("#toast", "Revoked the tokens of user")
 	p.click("Audit")
 	p.awaitText("tbody", "Delete messages")
-	p.fill(`input[aria-label="User ID"]`, "ada")
+	p.fill(`input[aria-label="User ID or name"]`, "ada")
 	p.awaitList("tbody a", "ada")
 	p.awaitText("#foot", "gopush audit --user ada")
 	p.expectClean(n.AdminURL(""))

@@ -1,6 +1,6 @@
 // Sends all requests, only to the node that the page comes from.
 
-import {setClock, time} from "./words.js";
+import {guessClock, time} from "./words.js";
 import {learnNames, usersNamed} from "./names.js";
 import {base} from "./state.js";
 
@@ -63,6 +63,7 @@ async function send(method, path, {query, body, signal, headers} = {}) {
   }
   if (answer.ok) {
     proxy.wantsSignIn = false;
+    guessClock(answer.headers.get("Date"));
     heard();
     return answer;
   }
@@ -102,7 +103,6 @@ export async function call(method, path, options = {}) {
     for (const row of rows) if (row?.address) row.address = row.address.replace(/^\[?(.*?)]?:0$/, "$1");
   }
   learnNames(value);
-  if (value.time) setClock(value.time);
   return value;
 }
 

@@ -4,7 +4,7 @@
 import {choice, drawFoot, empty, exact, h, keyLink, meter, panel, userLink} from "./dom.js";
 import {get, keyPath, maybe, userPath} from "./api.js";
 import {ask} from "./ask.js";
-import {ago, apart, bytes, count, duration, isAddress, many, now, protocols, quoted, speaks, time, timeOfID, trim, when, without} from "./words.js";
+import {ago, apart, bytes, commandOf, count, duration, isAddress, many, now, protocols, speaks, time, timeOfID, trim, when, without} from "./words.js";
 import {asOf, follow} from "./follow.js";
 import {nameOf} from "./names.js";
 import {fetchReport, notificationPanels} from "./notifications.js";
@@ -26,7 +26,10 @@ export async function connections({query, signal, redraw}) {
   let requests = 0;
   const isByAddress = () => isAddress(trim(wanted.find)) && wanted.find !== query.get("key");
   const filter = () => ({...isByAddress() ? {address: trim(wanted.find)} : {key: wanted.find}, ...isName ? {name: trim(wanted.user)} : {user: wanted.user}, node: wanted.node, speaks: wanted.speaks, show: wanted.show === "slow" ? "slow" : "", sort: wanted.sort === "connected" ? "connected" : ""});
-  const command = () => `gopush connections${Object.entries(filter()).filter(([, v]) => v).map(([name, v]) => name === "show" ? " --slow" : name === "sort" ? " --newest" : ` --${name} ${quoted(v)}`).join("")}`;
+  const command = () => {
+    const {show, sort, ...flags} = filter();
+    return commandOf("connections", [], {...flags, slow: Boolean(show), newest: Boolean(sort)});
+  };
 
   const details = new Details({redraw, signal});
   // load shows the page that begins at the last of the given places. Until the node has responded, the old page and its buttons stay.
@@ -37,6 +40,7 @@ export async function connections({query, signal, redraw}) {
       named = await get("/v1/connections", {...filter(), user: "", name: trim(wanted.user), limit: perPage}, signal);
     }
     if (request !== requests) return; // a newer search is on its way
+    if (!found.connections.length && wantedPlaces.length > 1) return load([""]); // The list has shrunk, so its pages begin elsewhere.
     if (named?.connections.length) {
       [found, isName] = [named, true];
       showFilter();
@@ -118,14 +122,14 @@ export async function user({name, signal, show, redraw}) {
       h("div", {class: "title"}, h("h1", {}, h("span", {class: "muted"}, "User "), h("bdi", {}, nameOf(name) ?? exact(name)), nameOf(name) ? [" ", h("bdi", {class: "muted"}, exact(name))] : null), h("div", {class: "end"}, userActions(name, show)),
         h("p", {}, h("span", {class: state.online ? "state" : "state off"}, state.online ? "Online" : missing.length ? "Not known" : "Offline"), " · ",
           state.online ? `${counted.next ? "more than " : ""}${many(counted.connections.length, "connection")}` : seen ? `last seen ${ago(seen)}, at ${when(seen)}` : "not seen recently",
-          " · ", h("a", {href: link("audit", "", {user: name})}, "audit log of this user"), asOf(live.readAt, live.update))),
+          " · ", h("a", {href: link("audit", "", {user: name})}, "audit log of this user"), asOf(live.readAt, live.refresh))),
       notificationPanels(report, {user: name, signal, lists}),
       panel("Connections of this user", missing.length ? h("span", {class: "warn small"}, without(missing)) : null,
         page.connections.length ? [pages.table(columns), pages.foot()]
           : empty(missing.length ? "No open connections on the other nodes" : "No open connections", "To see whether this user received a message, open the page of its key and enter the user there.")),
       drawPhones(phones)];
   };
-  return {title: `User ${name}`, command: `gopush why --user ${quoted(name)}`, body};
+  return {title: `User ${name}`, command: commandOf("why", [], {user: name}), body};
 }
 
 function userActions(name, show) {

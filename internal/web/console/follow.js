@@ -28,7 +28,8 @@ export function asOf(time, refresh) {
  * @param {() => void} screen.changed draws the screen after an update
  * @param {(data: Data) => boolean} [screen.isCostly] reports whether the node may need much time for read
  * @param {AbortSignal} screen.signal
- * @returns {Promise<{data: Data, readAt: number, update: () => Promise<void>}>} always has the newest data
+ * @returns {Promise<{data: Data, readAt: number, isRequested: boolean, update: () => Promise<void>, refresh: () => void}>} always has the
+ * newest data. After refresh, that data has isRequested set, and also replaces the lists that the user has paused.
  */
 export async function follow({read, changed, isCostly = () => false, signal}) {
   const timedRead = async previous => {
@@ -36,7 +37,7 @@ export async function follow({read, changed, isCostly = () => false, signal}) {
     return {data, readAt: now(), took: performance.now() - began};
   };
   const live = await timedRead();
-  let timer, isDue = false, isReading = false, wasLost = false;
+  let timer, isDue = false, isReading = false, wasLost = false, wantsRefresh = false;
 
   const plan = () => { timer = setTimeout(update, Math.max(usualPause, isCostly(live.data) ? Math.min(live.took * costlyPause, longestPause) : 0)); };
   const sayBehind = cause => {
@@ -49,13 +50,15 @@ export async function follow({read, changed, isCostly = () => false, signal}) {
     if (isDue) return;
 
     isReading = true;
+    const isRequested = wantsRefresh;
+    wantsRefresh = false;
     try {
       const fresh = await timedRead(live.data);
       await released(); // A click is lost if its button moves between press and release.
       if (signal.aborted) return;
       const isSelected = isUsed($("main"));
       if (!isSelected) {
-        Object.assign(live, fresh);
+        Object.assign(live, fresh, {isRequested});
         changed();
       }
       sayBehind(isSelected && "text is selected");
@@ -64,7 +67,13 @@ export async function follow({read, changed, isCostly = () => false, signal}) {
       sayBehind(error.message);
     }
     isReading = false;
-    plan();
+    if (wantsRefresh) update(); // The read that has just ended began before the user asked.
+    else plan();
+  };
+  const refresh = () => {
+    getSelection().removeAllRanges();
+    wantsRefresh = true;
+    update();
   };
 
   document.addEventListener("visibilitychange", () => { if (isDue) update(); }, {signal});
@@ -77,5 +86,5 @@ export async function follow({read, changed, isCostly = () => false, signal}) {
     refill($("behind"));
   });
   plan();
-  return Object.assign(live, {update});
+  return Object.assign(live, {update, refresh});
 }

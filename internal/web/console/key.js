@@ -7,7 +7,7 @@ import {ask} from "./ask.js";
 import {asOf, follow} from "./follow.js";
 import {keptLists, upToLimit} from "./pages.js";
 import {getStatus} from "./pulse.js";
-import {ago, capital, compareIDs, count, duration, many, now, quoted, speaks, time, timeOfID, trim, when, without, apart, why as whyEnded} from "./words.js";
+import {ago, capital, commandOf, compareIDs, count, duration, many, now, speaks, time, timeOfID, trim, when, without, apart, why as whyEnded} from "./words.js";
 import {link, me} from "./state.js";
 import {scheduledPanel} from "./scheduled.js";
 import {timeline} from "./timeline.js";
@@ -29,13 +29,13 @@ const states = {
   read: ["read", ""], acknowledged: ["acknowledged", ""], sent: ["sent, not acknowledged", "warn"], waiting: ["waiting", "warn"], missed: ["missed", "warn"], unknown: ["not known", "muted"],
 };
 
-export async function key({name, query, signal, show, redraw}) {
+export async function key({name, query, signal, redraw}) {
   if (!name) return {title: "Key", command: "gopush keys", body: [h("section", {class: "panel"}, empty("Which key?", "Type a key into the search field above, or choose one of ", h("a", {href: link("keys")}, "all keys")))]};
   const user = query.get("user") ?? "", subject = {name, user, signal}; // the outcomes may be those of one user
   const fetchers = fetchersOf(subject);
   let chosen = query.get("id"), answer; // the message that is explained, and its explanation
   let questions = 0, hasUsers = Boolean(user);
-  const command = () => `gopush why ${quoted(name)}${chosen ? " " + chosen : ""}${user ? ` --user ${quoted(user)}` : ""}`;
+  const command = () => commandOf("why", [name, chosen], {user});
 
   const read = async previous => {
     const asked = questions;
@@ -79,13 +79,13 @@ export async function key({name, query, signal, show, redraw}) {
   const body = () => {
     const {info, newest, past, groups, owner, presence, isUserToo, receipts, browsers, similar} = live.data;
     const {why, items: messages} = newest, connections = past.connections ?? [], missing = past.missing ?? [];
-    const older = lists("messages", newest, {row, fetchPage: fetchers.messages, nouns: ["message", "messages"], idOf: m => m.id});
+    const older = lists("messages", newest, {row, fetchPage: fetchers.messages, nouns: ["message", "messages"], idOf: m => m.id, isScrolled: areMessagesScrolled});
     hasUsers ||= [...connections, ...receipts.receipts ?? []].some(c => c.user); // The field stays, because the user may be typing.
     const clients = info.subscribers ? many(info.subscribers, "connection") : "No client is connected";
     const facts = [why.stream ? `Stream (${why.stream})` : "", missing.length ? `${clients}, ${without(missing)}` : clients, many(info.stored, "stored message"), info.last ? `last stored ${ago(timeOfID(info.last))}` : "nothing was ever stored", owner.node ? `owned by ${owner.node}` : ""].filter(Boolean).join(" · ");
     return [
-      h("div", {class: "title"}, h("h1", {}, exact(name)), h("div", {class: "end"}, actions(name, show, Boolean(why.stream), signal)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"),
-        isUserToo ? [" · ", h("a", {href: link("user", name)}, "the user with this name")] : null, asOf(live.readAt, live.update))),
+      h("div", {class: "title"}, h("h1", {}, exact(name)), h("div", {class: "end"}, actions(name, live.refresh, Boolean(why.stream), signal)), h("p", {}, facts, " · ", h("a", {href: link("audit", "", {key: name})}, "audit log of this key"),
+        isUserToo ? [" · ", h("a", {href: link("user", name)}, "the user with this name")] : null, asOf(live.readAt, live.refresh))),
       me.admin ? null : h("p", {class: "muted"}, "Your API key is read-only: payloads are hidden, and you cannot push, disconnect, revoke or delete."),
       h("div", {class: "split"},
         h("div", {class: "stack"},
@@ -102,6 +102,14 @@ export async function key({name, query, signal, show, redraw}) {
     ];
   };
   return {title: name, command: command(), body};
+}
+
+/** Reports whether the user has scrolled into the list of messages. On a phone, the list scrolls with the page. */
+function areMessagesScrolled() {
+  const list = document.querySelector(".messages");
+  if (!list) return false;
+  const {top, bottom} = list.getBoundingClientRect();
+  return list.scrollTop > 0 || top < 0 && bottom > 0;
 }
 
 /** Returns a function for each list of a key. It fetches the first page, or the page that its argument selects. */
@@ -313,11 +321,11 @@ function metaOf({sender, tags = {}}) {
     Object.keys(tags).length ? [h("dt", {}, "Tags"), h("dd", {}, Object.entries(tags).map(([tag, value], i) => [i ? ", " : "", h("code", {}, `${apart(tag)}: ${apart(value)}`)]))] : null];
 }
 
-function actions(name, show, isStream, signal) {
+function actions(name, refresh, isStream, signal) {
   const path = (more = "") => keyPath(name, more);
   // The numbers are those of this moment, not of when the page was opened.
   const fresh = then => async () => then(await get(path(), {}, signal));
-  const again = text => { show(); return text; };
+  const again = text => { refresh(); return text; };
   const kick = fresh(({subscribers}) => ask({title: `Disconnect the clients of ${apart(name)}?`, action: "Disconnect", request: ["DELETE", path("/connections")],
     will: [`${many(subscribers, "connection")} will be closed.`, "The clients may reconnect. A client that resumes gets the stored messages that it has missed.", "To keep a client out, revoke its token instead."],
     done: ({closed}) => again(`Disconnected ${apart(name)}: ${many(closed, "connection")} closed.`)}));

@@ -4,14 +4,14 @@ import {drawFoot, empty, h, keyLink} from "./dom.js";
 import {get} from "./api.js";
 import {asOf} from "./follow.js";
 import {PagedList} from "./pages.js";
-import {ago, apart, count, quoted, rate, timeOfID} from "./words.js";
+import {ago, apart, commandOf, count, rate, timeOfID} from "./words.js";
 import {link} from "./state.js";
 
 const perPage = 100;
 
 export async function keys({query, signal, redraw}) {
   let prefix = query.get("prefix") ?? "";
-  const command = () => `gopush keys${prefix ? " " + quoted(prefix) : ""}`;
+  const command = () => commandOf("keys", [prefix]);
   const columns = [["Key"], ["Connections", "num"], ["Stored messages", "num w2"], ["Pushes per second", "num w2"], ["Last stored", "num"]];
   // The order by rate changes between two pages, so it can skip keys. The pages by name, which follow, have them all.
   const fetchPage = async ({sort, after} = {sort: "rate"}) => {

@@ -18,11 +18,9 @@ export async function overview({signal, show}) {
   const first = await getStatus(signal);
   if (await isFirstDay(first, signal)) return firstDay({signal, show});
 
-  let reads = 0;
   const read = async previous => {
-    const [status, slow] = await Promise.all([previous ? getStatus(signal) : first, get("/v1/connections", {show: "slow", limit: 5}, signal)]);
-    const isPastDue = reads++ % 12 === 0 || status.missing.join() !== previous.past.missing.join();
-    return {status, slow, past: isPastDue ? await get("/v1/stats", {minutes}, signal) : previous.past};
+    const [status, slow, past] = await Promise.all([previous ? getStatus(signal) : first, get("/v1/connections", {show: "slow", limit: 5}, signal), get("/v1/stats", {minutes}, signal)]);
+    return {status, slow, past};
   };
   const live = await follow({read, changed: () => draw(), signal});
 

@@ -31,6 +31,7 @@ export class PagedList {
   #shown; // all pages so far, as one Page whose items are a Map
   #error; // why the first page could not be read
   #isHeld = false; // the list no longer follows changes, because the user reads it
+  #isPaused = false; // the list leaves out new items while the user is scrolling through it
   #isOpen = false; // the user has asked for more than atFirst rows
   #request = null; // identifies the request in progress
   #typing;
@@ -45,6 +46,7 @@ export class PagedList {
    * @param {[string, string]} options.nouns what one item is called, and what several are
    * @param {(item: any, index: number) => any} [options.idOf] not needed for upToLimit
    * @param {() => HTMLElement} [options.none] what a table without items says
+   * @param {() => boolean} [options.isScrolled] reports whether the user has scrolled into the list
    * @param {number} [options.atFirst] how many rows are visible until the user asks for more
    * @param {number} [options.atLeast] how many new items one click should add, unless the node is slow
    */
@@ -52,14 +54,17 @@ export class PagedList {
     Object.assign(this, {idOf: (_, index) => index, atFirst: Infinity, atLeast: 1}, options);
   }
 
-  /** Takes the first page from the screen's data "source", if that is new and pushes out no rows that the user reads. */
-  take(page, source) {
+  /** Takes the first page from the screen's data "source", if that is new. Unless the user has requested it, it must not move rows that the user reads. */
+  take(page, source, isRequested) {
     if (source === this.#source) return;
     this.#source = source;
     const fresh = this.#join(null, page), focused = document.activeElement?.closest("[data-id]")?.dataset.id;
     const pushesOutFocus = fresh.next && this.#shown?.items.has(focused) && !fresh.items.has(focused);
-    if (pushesOutFocus) this.#isHeld = true;
-    if (this.#isHeld || this.#request) return;
+    const hasNewItems = this.#shown && [...fresh.items.keys()].some(id => !this.#shown.items.has(id));
+    this.#isHeld = !isRequested && Boolean(this.#isHeld || pushesOutFocus);
+    this.#isPaused = !isRequested && Boolean(hasNewItems && this.isScrolled?.());
+    if (isRequested) this.#request = null;
+    if (this.#isHeld || this.#isPaused || this.#request) return;
     this.#shown = fresh;
     this.readAt = now();
   }
@@ -95,11 +100,11 @@ export class PagedList {
   foot({saysTime = true} = {}) {
     const {items, next, missing, isCut} = this.#shown, [one, several] = this.nouns, visible = this.#visible().length;
     const hasMore = next || visible < items.size;
-    const hasTime = saysTime && this.#isHeld, isNeeded = hasMore || missing.length || items.size >= 10 || hasTime;
+    const hasTime = saysTime && (this.#isHeld || this.#isPaused), isNeeded = hasMore || missing.length || items.size >= 10 || hasTime;
     return h("div", {class: "pager", hidden: Boolean(this.#error) || !isNeeded},
       h("span", {}, isCut && !hasMore ? `Only ${count(visible)} ${several} can be listed` : `${many(visible, one, several)}${hasMore ? " so far" : ""}`),
       missing.length ? h("span", {class: "warn"}, `· ${without(missing)}`) : null,
-      hasTime ? asOf(this.readAt, () => this.load()) : null,
+      hasTime ? [h("span", {class: "warn"}, "· Paused"), asOf(this.readAt, () => this.load())] : null,
       hasMore ? h("span", {class: "end"}, h("button", {type: "button", onclick: e => reveal(e.currentTarget, () => this.#more())}, `More ${several}`)) : null);
   }
 
@@ -140,6 +145,7 @@ export class PagedList {
     this.#shown = all;
     this.#error = null;
     this.#isHeld = Boolean(earlier);
+    this.#isPaused = false;
     if (!earlier) this.readAt = now();
     this.redraw();
   }
@@ -148,7 +154,7 @@ export class PagedList {
 /**
  * Returns a function for a screen that follows changes. It returns the PagedList with the given
  * name, which keeps its state from one drawing to the next.
- * @param {{data: object}} live the result of follow
+ * @param {{data: object, isRequested?: boolean}} live the result of follow
  * @param {() => void} redraw
  * @returns {(name: string, page: Page, options: object) => PagedList} page is the newest first page
  */
@@ -157,7 +163,7 @@ export function keptLists(live, redraw) {
   return (name, page, options) => {
     if (!lists.has(name)) lists.set(name, new PagedList({redraw}));
     const list = Object.assign(lists.get(name), options);
-    list.take(page, live.data);
+    list.take(page, live.data, live.isRequested);
     return list;
   };
 }

@@ -37,6 +37,7 @@ const starts = new Map(); // when each node has started, by its name
 // getStatus returns the status report, and notes which nodes there are and which have restarted.
 export async function getStatus(signal) {
   const status = await get("/v1/status", {}, signal);
+  setClock(status.time);
   me.nodes = status.nodes;
   for (const {name, started} of status.nodes) {
     if (Date.parse(started) > starts.get(name)) pulse.restarts.set(name, Date.parse(started));

@@ -11,13 +11,14 @@ export function link(screen, name, query) {
 
 // onHere returns a command with the address of this node, unless the command finds it by itself.
 export function onHere(command) {
+  const add = flag => command.includes(" -- ") ? command.replace(/^gopush \w+/, name => `${name} ${flag}`) : `${command} ${flag}`; // No flag may follow "--".
   if (command.startsWith("gopush sub ")) {
-    if (node.isPublic) return `${command} --addr ${node.subscriberSocket}`;
+    if (node.isPublic) return add(`--addr ${node.subscriberSocket}`);
     const url = node.clients;
-    return !url || url.host === "127.0.0.1:6969" ? command : `${command} --addr ${url.protocol === "https:" ? "tls://" : ""}${url.hostname}:${url.port || (url.protocol === "https:" ? 443 : 80)}`;
+    return !url || url.host === "127.0.0.1:6969" ? command : add(`--addr ${url.protocol === "https:" ? "tls://" : ""}${url.hostname}:${url.port || (url.protocol === "https:" ? 443 : 80)}`);
   }
-  if (node.isPublic && /^gopush (push|token) /.test(command)) return `${command} --admin ${node.backends}`;
-  return base === "http://127.0.0.1:6970" ? command : `${command} --admin ${base === `http://${location.host}` ? location.host : base}`;
+  if (node.isPublic && /^gopush (push|token) /.test(command)) return add(`--admin ${node.backends}`);
+  return base === "http://127.0.0.1:6970" ? command : add(`--admin ${base === `http://${location.host}` ? location.host : base}`);
 }
 
 // me is the user's API key, and what it may do.

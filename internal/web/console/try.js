@@ -1,8 +1,8 @@
 // Try it: listen, push, see it arrive, and take the code along.
 
-import {$, choice, copy, exact, h, isUsed, refill, toast} from "./dom.js";
+import {$, choice, copy, drawFoot, exact, h, isUsed, refill, toast} from "./dom.js";
 import {call, describeFailure, get, keyPath, listen, parseJSON, Refusal, segment} from "./api.js";
-import {clock, compareIDs, duration, many, now, oddBlanks, quoted, timeOfID} from "./words.js";
+import {clock, commandOf, compareIDs, duration, many, now, oddBlanks, timeOfID} from "./words.js";
 import {watch} from "./pulse.js";
 import {link, me, node} from "./state.js";
 import {listening as listeningCode, pushing as pushingCode, starting as startingCode} from "./samples.js";
@@ -69,6 +69,8 @@ class Inbox {
 // describeLifetime says how long a key stores the messages whose pushes do not choose that.
 const describeLifetime = seconds => seconds === undefined ? "The key's default" : `Default: ${seconds ? `stored for ${duration(seconds * 1000)}` : "not stored"}`;
 
+const commandFor = key => commandOf("sub", [key || "KEY"]);
+
 // playground returns the parts of the screen.
 function playground({signal, key = "demo"}) {
   const pushed = new Map(), early = new Map(); // pushes of this page, and messages that came before the answer to their push; by ID
@@ -132,6 +134,7 @@ function playground({signal, key = "demo"}) {
     stop();
     inbox = inboxOf(chosenKey());
     list.replaceChildren();
+    drawFoot(commandFor(chosenKey()));
     draw();
     clearTimeout(typing);
     typing = setTimeout(describe, 250);
@@ -204,7 +207,7 @@ function codePanel(title) {
 
 export function tryIt({query, signal}) {
   const key = query.get("key") ?? "demo";
-  return {title: "Try it", command: `gopush sub ${quoted(key)}`, body: [
+  return {title: "Try it", command: commandFor(key), body: [
     h("div", {class: "verdict"}, h("div", {}, h("h1", {}, "Try it"), h("p", {}, "This page pushes real messages, which all subscribers of the key receive."))), ...playground({signal, key})]};
 }
 
