@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -11,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"gopush/client"
@@ -31,15 +31,22 @@ func newAuction(cfg client.PublisherConfig, db *database) (*auction, error) {
 
 func (a *auction) addRoutes(mux *http.ServeMux, nodeURL, hookSecret string) {
 	mux.HandleFunc("GET /config", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Cache-Control", "no-store")
-		json.NewEncoder(w).Encode(map[string]any{"url": nodeURL, "time": time.Now().UnixMilli()})
+		writeJSON(w, map[string]any{"url": nodeURL})
+	})
+	mux.HandleFunc("GET /time", func(w http.ResponseWriter, _ *http.Request) {
+		writeJSON(w, time.Now().UnixMilli())
 	})
 	mux.HandleFunc("GET /comments", func(w http.ResponseWriter, _ *http.Request) {
-		json.NewEncoder(w).Encode(a.db.lastComments())
+		writeJSON(w, a.db.lastComments())
 	})
 	mux.Handle("GET /token", signedIn(a.serveToken))
 	mux.Handle("POST /bids", signedIn(a.placeBid))
 	mux.Handle("POST /hooks/", &client.Hooks{Secret: hookSecret, Publish: a.moderate})
+}
+
+func writeJSON(w http.ResponseWriter, value any) {
+	w.Header().Set("Cache-Control", "no-store")
+	json.NewEncoder(w).Encode(value)
 }
 
 func (a *auction) serveToken(w http.ResponseWriter, _ *http.Request, user string) {
@@ -53,9 +60,10 @@ func (a *auction) serveToken(w http.ResponseWriter, _ *http.Request, user string
 }
 
 type comment struct {
-	ID   string `json:"id"`
-	User string `json:"user"`
-	Text string `json:"text"`
+	ID    int    `json:"id"` // rises with each comment
+	User  string `json:"user"`
+	Nonce string `json:"nonce"` // is the same in each attempt of a page to send the comment
+	Text  string `json:"text"`
 }
 
 // moderate decides about each comment that a page publishes.
@@ -63,28 +71,34 @@ func (a *auction) moderate(_ context.Context, r *client.HookRequest) (client.Pub
 	refuse := func(reason string) (client.PublishResult, error) {
 		return client.PublishResult{}, &client.Refusal{Message: reason}
 	}
-	var text string
-	switch err := json.Unmarshal(r.Data, &text); {
+	var c comment
+	switch err := json.Unmarshal(r.Data, &c); {
 	case r.User == "":
 		return refuse("Sign in to comment.")
 	case r.Key != "comments:1":
 		return refuse("There is no such room.")
-	case err != nil || strings.TrimSpace(text) == "" || utf8.RuneCountInString(text) > 200:
+	case err != nil || c.Nonce == "" || len(c.Nonce) > 36:
+		return refuse("The comment needs a nonce of 1 to 36 bytes.")
+	case !strings.ContainsFunc(c.Text, isVisible) || utf8.RuneCountInString(c.Text) > 200:
 		return refuse("Write 1 to 200 characters.")
-	case strings.Contains(text, "://"):
+	case strings.Contains(c.Text, "://"):
 		return refuse("Links are not allowed.")
 	}
+	return client.PublishResult{Data: a.db.addComment(r.User, c.Nonce, c.Text)}, nil
+}
 
-	c := comment{ID: rand.Text()[:8], User: r.User, Text: text}
-	a.db.addComment(c)
-	return client.PublishResult{Data: c}, nil
+// isVisible reports whether a character leaves a mark, unlike a zero-width space, for example.
+func isVisible(r rune) bool {
+	isFiller := r == '\u2800' || unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r)
+	return !isFiller && unicode.In(r, unicode.Letter, unicode.Number, unicode.Punct, unicode.Symbol)
 }
 
 type bid struct {
 	ID     string `json:"id"`
 	User   string `json:"user"`
 	Amount int    `json:"amount"`
-	Outbid string `json:"-"` // the user who had the highest bid before
+	Time   int64  `json:"time"` // when it was known to be the highest, in Unix milliseconds
+	Outbid string `json:"-"`    // the user who had the highest bid before
 }
 
 // placeBid only saves the bid, so it also works while the node is down.
@@ -92,9 +106,13 @@ func (a *auction) placeBid(w http.ResponseWriter, r *http.Request, user string) 
 	amount, err := strconv.Atoi(r.FormValue("amount"))
 	if err != nil {
 		http.Error(w, "The amount must be a whole number.", http.StatusBadRequest)
-	} else if refusal := a.db.addBid(user, amount); refusal != "" {
-		http.Error(w, refusal, http.StatusConflict)
+		return
 	}
+	refusal := a.db.addBid(user, amount)
+	if refusal != "" {
+		w.WriteHeader(http.StatusConflict)
+	}
+	writeJSON(w, map[string]any{"refusal": refusal, "highest": a.db.highestBid()})
 }
 
 // pushBid pushes a bid to the room, and tells the user whom it has outbid. It is safe to repeat.

@@ -4,18 +4,16 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"strconv"
 	"time"
 
 	"gopush/client"
 )
 
-const crowdSize = 300
-
 // startCrowd simulates viewers until ctx ends. Each has a connection that follows the price.
 // Together they write 20 comments a second, and bid once a second.
-func startCrowd(ctx context.Context, a *auction, nodeAddr string) {
-	for range crowdSize {
+func startCrowd(ctx context.Context, a *auction, nodeAddr string, size int) {
+	randomGuest := func() string { return fmt.Sprint("Guest ", 1+rand.N(size)) }
+	for range size {
 		go client.Subscribe(ctx, client.Config{Addr: nodeAddr, Key: "price:1"}, func(client.Message) error { return nil })
 	}
 
@@ -27,7 +25,8 @@ func startCrowd(ctx context.Context, a *auction, nodeAddr string) {
 
 	// The Go SDK cannot publish as a client, so this does what the node does for a page.
 	go repeat(ctx, time.Second/20, func(ctx context.Context) error {
-		request := &client.HookRequest{User: randomGuest(), Key: "comments:1", Data: []byte(strconv.Quote(randomRemark()))}
+		data := fmt.Appendf(nil, `{"nonce":"%x","text":%q}`, rand.Uint64(), randomRemark())
+		request := &client.HookRequest{User: randomGuest(), Key: "comments:1", Data: data}
 		result, err := a.moderate(ctx, request)
 		if err != nil {
 			return err
@@ -36,8 +35,6 @@ func startCrowd(ctx context.Context, a *auction, nodeAddr string) {
 		return err
 	})
 }
-
-func randomGuest() string { return fmt.Sprint("Guest ", 1+rand.N(crowdSize)) }
 
 func randomRemark() string {
 	remarks := []string{

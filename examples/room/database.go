@@ -6,12 +6,13 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 )
 
 const (
 	openingPrice = 120
 	maxRaise     = 1000
-	keptComments = 20
+	keptComments = 10_000
 )
 
 // database is a substitute for the tables that your backend has. Each method is one transaction.
@@ -20,6 +21,7 @@ type database struct {
 	highest  bid
 	unsent   []bid
 	comments []comment
+	lastID   int
 }
 
 func newDatabase() *database {
@@ -33,22 +35,26 @@ func (db *database) addBid(user string, amount int) (refusal string) {
 
 	switch price := db.highest.Amount; {
 	case user == db.highest.User:
-		return "You already have the highest bid."
+		return "You already had the highest bid."
 	case amount <= price:
-		return fmt.Sprintf("Too late: the price is already €%d.", price)
+		return fmt.Sprintf("The price was already €%d.", price)
 	case amount > price+maxRaise:
 		return fmt.Sprintf("Raise the price by at most €%d.", maxRaise)
 	}
-	db.highest = bid{ID: rand.Text(), User: user, Amount: amount, Outbid: db.highest.User}
+	db.highest = bid{ID: rand.Text(), User: user, Amount: amount, Time: time.Now().UnixMilli(), Outbid: db.highest.User}
 	db.unsent = append(db.unsent, db.highest)
 	return ""
 }
 
-// highestBid returns the highest bid, or the opening price as a bid without a user.
+// highestBid returns the highest bid with the current time. The opening price is a bid without a
+// user.
 func (db *database) highestBid() bid {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	return db.highest
+
+	b := db.highest
+	b.Time = time.Now().UnixMilli()
+	return b
 }
 
 // unsentBids returns the bids that are not marked as sent, oldest first.
@@ -64,19 +70,30 @@ func (db *database) markSent(sent bid) {
 	db.unsent = slices.DeleteFunc(db.unsent, func(b bid) bool { return b.ID == sent.ID })
 }
 
-func (db *database) addComment(c comment) {
+// addComment saves and returns a new comment, or returns the user's comment with the same nonce. A
+// real table has a unique index on the user and the nonce.
+func (db *database) addComment(user, nonce, text string) comment {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 
+	for _, c := range db.comments {
+		if c.User == user && c.Nonce == nonce {
+			return c
+		}
+	}
+
+	db.lastID++
+	c := comment{ID: db.lastID, User: user, Nonce: nonce, Text: text}
 	db.comments = append(db.comments, c)
 	db.comments = db.comments[max(0, len(db.comments)-keptComments):]
+	return c
 }
 
 // lastComments returns the last 20 comments, oldest first.
 func (db *database) lastComments() []comment {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	return slices.Clone(db.comments)
+	return slices.Clone(db.comments[max(0, len(db.comments)-20):])
 }
 
 // signedIn passes the user of the request's session to serve. Without a session, the status is 401.

@@ -14,9 +14,11 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"strconv"
 	"syscall"
 	"time"
 
+	"gopush/examples/lib"
 	"gopush/examples/lib/node"
 	"gopush/sdk/js"
 )
@@ -38,6 +40,11 @@ func run() error {
 	sdk, ok := js.Bell()
 	if !ok {
 		return errors.New(`the JavaScript SDK is not built; install Node.js 26 or later, and run "make room"`)
+	}
+
+	crowdSize, err := strconv.Atoi(cmp.Or(os.Getenv("CROWD"), "300"))
+	if err != nil || crowdSize < 1 {
+		return fmt.Errorf("the environment variable CROWD is %q, but must be a whole number of at least 1", os.Getenv("CROWD"))
 	}
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -64,6 +71,7 @@ func run() error {
 	mux := http.NewServeMux()
 	a.addRoutes(mux, "http://"+n.Public, hookSecret)
 	mux.Handle("GET /public/", http.FileServerFS(files))
+	mux.Handle("GET /lib/", lib.Handler())
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
 		http.ServeFileFS(w, r, files, "public/index.html")
 	})
@@ -73,7 +81,7 @@ func run() error {
 	})
 	mux.Handle("POST /demo", &demo{node: n, startCrowd: func() context.CancelFunc {
 		ctx, cancel := context.WithCancel(ctx)
-		startCrowd(ctx, a, n.Public)
+		startCrowd(ctx, a, n.Public, crowdSize)
 		return cancel
 	}})
 	server := &http.Server{Handler: http.NewCrossOriginProtection().Handler(mux), ReadHeaderTimeout: time.Minute}

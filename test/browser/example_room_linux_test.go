@@ -13,10 +13,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"gopush/client"
+	"gopush/internal/testkit"
 	"gopush/internal/testkit/testenv"
 	"gopush/test/proof/lab"
 )
@@ -46,6 +48,7 @@ func TestRoomExampleServesSlowPhoneThroughKilledNode(t *testing.T) {
 
 		// Ben and Cleo take turns. The phone must show each bid, and a recent price, all the time.
 		const seconds, maxAge = 25, 10.0
+		phone.await(`document.body.matches(".current")`)
 		phone.evaluate(watchRoom)
 		for i, ticks := 0, time.Tick(time.Second); i < seconds; i++ {
 			<-ticks
@@ -64,13 +67,13 @@ func TestRoomExampleServesSlowPhoneThroughKilledNode(t *testing.T) {
 
 		// The backend accepts bids while the node is down, and the page says that its price is old.
 		phone.click("Kill the node")
-		phone.await(`document.querySelector("#age.stale")`)
+		phone.await(`document.querySelector(".stale #age")`)
 		phone.expectValue(postBid("Ada", "156"), "200")
 		phone.expectValue(postBid("Cleo", "157"), "200")
 		phone.click("Start the node")
 		phone.awaitList("#price, #bids li", "€157", "Cleo €157", "Ada €156", "Ben €155", "Cleo €154", "Ben €153")
 		phone.awaitText("#outbid:not([hidden])", "Cleo has outbid you with €157.")
-		phone.await(`document.querySelector("#age:not(.stale)")`)
+		phone.await(`document.querySelector(".current #age")`)
 		phone.await(`seen.comments.size > ` + phone.evaluate("seen.comments.size"))
 
 		var want []string
@@ -82,13 +85,40 @@ func TestRoomExampleServesSlowPhoneThroughKilledNode(t *testing.T) {
 	})
 }
 
+// The node gives up on the hook, which the backend still handles afterwards.
+func TestRoomExampleStoresACommentOnceAfterAPause(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		r := newTestRoom(t, buildRoom(t))
+		p, other := b.enterRoom(t, r.network.url, "Ada"), b.enterRoom(t, r.url, "")
+		p.commentInRoom("Before")
+		other.awaitList("#comments li", "Ada Before")
+
+		p.must(r.cmd.Process.Signal(syscall.SIGSTOP))
+		defer r.cmd.Process.Signal(syscall.SIGCONT)
+		p.commentInRoom("Once")
+		testkit.Eventually(t, "the hook has failed three times", func() bool {
+			return strings.Contains(testkit.DoHTTP(t, "GET", r.admin+"/v1/status", "").Body, "hook_fails")
+		})
+		p.awaitList("#outbox li > *", "Once", "Sending…")
+		p.commentInRoom("Once")
+		p.must(r.cmd.Process.Signal(syscall.SIGCONT))
+
+		p.commentInRoom("After")
+		for _, p := range []*tab{p, other, b.enterRoom(t, r.url, "")} {
+			p.awaitList("#chat li", "Ada Before", "Ada Once", "Ada After")
+		}
+	})
+}
+
 // watchRoom records what the page shows in the variable "seen".
 const watchRoom = `{
 	window.seen = { maxAge: 0, bids: new Set(), comments: new Set() };
 	const watch = (id, record) => new MutationObserver((changes) => changes.forEach(({ addedNodes }) => record([...addedNodes])))
 		.observe(document.getElementById(id), { childList: true });
-	watch("age", ([text]) => (seen.maxAge = Math.max(seen.maxAge, text.data.match(/[\d.]+/)[0])));
-	watch("bids", (rows) => rows.reverse().forEach((row) => seen.bids.add(row.lastChild.data)));
+	watch("age", ([text]) => (seen.maxAge = Math.max(seen.maxAge, text.data.match(/[\d.]+(?= s)/) ?? 0)));
+	const noteBids = () => [...document.querySelectorAll("#bids bdi")].reverse().forEach((amount) => seen.bids.add(amount.textContent));
+	noteBids();
+	watch("bids", noteBids);
 	watch("comments", (rows) => rows.forEach((row) => seen.comments.add(row.textContent)));
 }`
 
@@ -151,12 +181,14 @@ func floodRoom(t *testing.T, link *lab.Link) (count func() int) {
 	var pushing sync.WaitGroup
 	t.Cleanup(pushing.Wait)
 	pushing.Go(func() {
+		id := 0
 		for ticks := time.Tick(time.Second / 20); t.Context().Err() == nil; <-ticks {
 			comments := make([]client.Push, 10)
 			for i := range comments {
 				random := make([]byte, 200)
 				rand.Read(random)
-				payload := fmt.Appendf(nil, `{"id":"%x","user":"Guest","text":"%x"}`, random[:8], random[8:])
+				id++
+				payload := fmt.Appendf(nil, `{"id":%d,"user":"Guest","nonce":"%x","text":"%x"}`, id, random[:8], random[8:])
 				comments[i] = client.Push{Key: "comments:1", Payload: payload}
 			}
 			if _, err := gopush.PushAll(t.Context(), comments); err == nil {

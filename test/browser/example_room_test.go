@@ -51,7 +51,7 @@ func (p *tab) commentInRoom(text string) {
 func TestRoomExample(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		addr := testenv.FreeAddress(t)
-		startRoom(t, exec.Command(buildRoom(t)), addr)
+		startRoom(t, exec.Command(buildRoom(t)), addr, "CROWD=250")
 		url := "http://" + addr
 
 		ada, ben := b.enterRoom(t, url, ""), b.enterRoom(t, url, "Ben")
@@ -62,7 +62,6 @@ func TestRoomExample(t *testing.T) {
 		checkRoomCrowd(ada, ben, url)
 		ada.expectNoErrors()
 		ben.expectNoErrors()
-		checkRoomAnswerOutlastsNode(ben)
 	})
 }
 
@@ -73,9 +72,10 @@ func checkRoomVisitor(visitor, ben *tab) {
 	visitor.click("Bid €130")
 	visitor.awaitText("#bid-result", "Sign in first.")
 	visitor.commentInRoom("Hello, Ben")
-	visitor.awaitList("#comment-result", "Sign in to comment.")
+	visitor.awaitText("#outbox", "Sign in to comment.")
 
 	visitor.click("Ada")
+	visitor.click("Edit")
 	visitor.click("Send")
 	for _, p := range []*tab{visitor, ben} {
 		p.awaitList("#comments li", "Ben <b>Hello</b>", "Ada Hello, Ben")
@@ -84,7 +84,8 @@ func checkRoomVisitor(visitor, ben *tab) {
 
 func checkRoomModeration(ada, ben *tab) {
 	ben.commentInRoom("Cheaper at https://shop.example")
-	ben.awaitList("#comment-result", "Links are not allowed.")
+	ben.awaitText("#outbox", "Links are not allowed.")
+	ben.click("Edit")
 	ben.awaitField("#text", "Cheaper at https://shop.example")
 	ben.commentInRoom("Sorry")
 	ada.awaitList("#comments li", "Ben <b>Hello</b>", "Ada Hello, Ben", "Ben Sorry")
@@ -125,7 +126,7 @@ func checkRoomCrowd(ada, ben *tab, url string) {
 	ben.awaitText("#outbid:not([hidden])", "Ada has outbid you with €190.")
 	ada.resize(960, 620)
 	ada.click("Add a crowd")
-	ada.awaitList("#viewers", "302 watching")
+	ada.awaitList("#viewers", "252 watching")
 	ada.await(listsAreFull)
 	ada.awaitText("#outbid:not([hidden])", "Guest")
 	ada.saveScreenshot("examples/room/screenshot.png")
@@ -141,14 +142,4 @@ func checkRoomCrowd(ada, ben *tab, url string) {
 	late.await(listsAreFull)
 	late.awaitText("#comments li:last-child", "Ben Sold")
 	late.expectValue(`document.documentElement.scrollWidth <= innerWidth`, "true")
-}
-
-// A user who was outbid bids again, and keeps the answer while the page tries to reconnect.
-func checkRoomAnswerOutlastsNode(ben *tab) {
-	ben.awaitText("#outbid:not([hidden])", "has outbid you")
-	ben.expectValue(`(document.querySelector("#raises button:last-child").click(), true)`, "true")
-	ben.awaitText("#bid-result", "Your bid is placed.")
-	ben.click("Kill the node")
-	ben.await(`document.querySelector("#age.stale") !== null`)
-	ben.expectValue(`document.querySelector("#bid-result").textContent !== ""`, "true")
 }

@@ -2,6 +2,7 @@ package browser
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"flag"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"gopush/internal/testkit"
@@ -117,6 +119,65 @@ func (p *tab) awaitEndOf(scroller, last string) {
 	p.t.Helper()
 	p.await(fmt.Sprintf(`((s, l) => s.scrollHeight > s.clientHeight + 100 && l.getBoundingClientRect().bottom <= s.getBoundingClientRect().bottom + 1)
 		(document.querySelector(%s), document.querySelector(%s))`, quoteJS(scroller), quoteJS(last)))
+}
+
+// selectText selects the first characters of an element's text, and returns them.
+func (p *tab) selectText(selector string, length int) string {
+	p.t.Helper()
+	return p.await(fmt.Sprintf(`((text) => (document.activeElement.blur(), getSelection().setBaseAndExtent(text, 0, text, %d), getSelection()))
+		(document.querySelector(%s).firstChild)`, length, quoteJS(selector)))
+}
+
+// expectFocusInside checks that the focus is on a visible element that is, or is part of, the
+// element that a selector matches.
+func (p *tab) expectFocusInside(selector string) {
+	p.t.Helper()
+	p.await(`document.activeElement.closest(` + quoteJS(selector) + `) && document.activeElement.checkVisibility()`)
+}
+
+// expectNoOverflow checks that neither the page nor the given elements scroll sideways.
+func (p *tab) expectNoOverflow(selector string) {
+	p.t.Helper()
+	p.expectValue(`[...document.querySelectorAll(`+quoteJS("html, "+selector)+`)]
+		.filter((e) => e.scrollWidth > e.clientWidth).map((e) => e.id || e.localName).join()`, "")
+}
+
+// failFirstRequest returns the URL of a proxy for a backend. It responds to the first request for
+// path with the status 503, and delays the others until the returned function is called.
+func failFirstRequest(t *testing.T, backendURL, path string) (proxyURL string, mend func()) {
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(backendURL, "http://")})
+	mended, mend := context.WithCancel(t.Context())
+	var requests atomic.Int32
+	return serveHandler(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == path {
+			if requests.Add(1) == 1 {
+				http.Error(w, "The backend is restarting.", http.StatusServiceUnavailable)
+				return
+			}
+			<-mended.Done()
+		}
+		proxy.ServeHTTP(w, r)
+	})), mend
+}
+
+func TestExamplesRetryTheirFirstRequest(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ page, path, selector, text string }{
+		"chat":   {"/", "/api/session", "#welcome:not([hidden])", "Your name"},
+		"answer": {"/", "/api/chat", ".ready #model", "fixed text"},
+		"inbox":  {"/device.html", "/api/session", ".gopush-list", "teapot"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inFirstBrowser(t, func(t *testing.T, b *browser) {
+				url, mend := failFirstRequest(t, startExample(t, name, "MODEL_URL="), c.path)
+				p := b.browse(t, url+c.page)
+				p.awaitText("#notice", "Trying again")
+				mend()
+				p.awaitText(c.selector, c.text)
+				p.awaitList("#notice", "")
+			})
+		})
+	}
 }
 
 // saveScreenshot replaces an image file of the repository, if the flag -screenshots is set.

@@ -4,7 +4,9 @@ const crowd = /** @type {HTMLButtonElement} */ (document.querySelector("#crowd")
 const node = /** @type {HTMLButtonElement} */ (document.querySelector("#node"));
 
 async function control(action = "") {
-  const response = await fetch("/demo", { method: "POST", body: new URLSearchParams({ action }) });
+  const body = new URLSearchParams({ action });
+  const response = await fetch("/demo", { method: "POST", body }).catch(() => null);
+  if (!response?.ok) return; // The labels stay, so the user can press again.
   const { hasCrowd, isNodeRunning } = await response.json();
   crowd.value = hasCrowd ? "remove-crowd" : "add-crowd";
   crowd.textContent = hasCrowd ? "Remove the crowd" : "Add a crowd";
@@ -12,8 +14,6 @@ async function control(action = "") {
   node.textContent = isNodeRunning ? "Kill the node" : "Start the node";
 }
 
-for (const button of [crowd, node]) {
-  button.onclick = ({ detail: clicks }) => clicks < 2 && control(button.value);
-}
+for (const button of [crowd, node]) button.onclick = () => control(button.value);
 addEventListener("focus", () => control()); // Another tab may have pressed a button.
 await control();

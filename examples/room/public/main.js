@@ -1,10 +1,20 @@
 // Connects the page to gopush and the backend. view.js does the drawing.
 
 import { connect } from "gopush";
+import { followClock } from "../../lib/public/clock.js";
+import { keepTrying, showProblemsOf } from "../../lib/public/notice.js";
+import { Outbox } from "../../lib/public/outbox.js";
 import { callBackend, session } from "./session.js";
 import * as view from "./view.js";
 
-const config = await (await fetch("/config")).json();
+/** @param {string} path */
+async function getJSON(path) {
+  const response = await callBackend(path);
+  if (!response.ok) throw new Error(response.statusText);
+  return response.json();
+}
+
+const config = await keepTrying(() => getJSON("/config"));
 
 const gopush = connect({
   url: config.url,
@@ -16,46 +26,70 @@ const gopush = connect({
   },
 });
 gopush.setUser(session.user); // It is "" for a visitor.
+showProblemsOf(gopush.connection);
 
 const comments = gopush.follow("comments:1", {
   /** @returns {Promise<view.Comment[]>} */
-  async load(signal) {
-    const response = await fetch("/comments", { signal });
-    if (!response.ok) throw new Error(response.statusText); // The SDK tries again.
-    return response.json();
-  },
+  load: () => getJSON("/comments"),
   /** @type {(list: view.Comment[], message: { data: view.Comment }) => view.Comment[]} */
   reduce: (list, { data }) =>
-    list.some(({ id }) => id === data.id) ? list : [...list, data].slice(-20),
+    [...list.filter(({ id }) => id !== data.id), data].sort((a, b) => a.id - b.id).slice(-20),
 });
 comments.watch(({ data }) => data && view.drawComments(data));
+showProblemsOf(comments);
 
-view.onComment((text) => gopush.publish("comments:1", text));
+view.sendCommentsWith(new Outbox((data) => gopush.publish("comments:1", data)));
 
-gopush.feed("bids:1", { pageSize: 5 }).watch(({ messages }) => {
-  if (messages) view.drawBids(messages.slice(-5).map(({ data }) => data));
+/** @type {import("gopush").Feed<view.Bid>} */
+const bids = gopush.feed("bids:1", { pageSize: 5 });
+bids.watch(({ messages, hasGap }) => {
+  if (!messages) return;
+  const newest = messages.slice(-5).map(({ data }) => data);
+  view.drawBids(newest, hasGap);
+  newest.forEach(learnPrice);
 });
+showProblemsOf(bids);
 
 view.onBid(async (amount) => {
   const body = new URLSearchParams({ amount });
   const response = await callBackend("/bids", { method: "POST", body });
-  return response.ok ? "Your bid is placed." : response.text();
+  if (response.status === 401) return response.text();
+  const { highest, refusal } = await response.json();
+  learnPrice(highest);
+  return refusal;
 });
 
-const clockError = Date.now() - config.time; // A phone's clock can be wrong by minutes.
-let priceTime = 0;
+let price = { user: "", amount: 0, time: 0 };
+
+/** @param {view.Bid} bid */
+function learnPrice(bid) {
+  const isNewer = bid.amount === price.amount ? bid.time > price.time : bid.amount > price.amount;
+  if (isNewer) price = bid;
+  drawPrice();
+}
+
 gopush.subscribe("price:1", {
   after: "0", // Begin with the stored price.
-  onMessage({ data, time }) {
-    priceTime = time.getTime();
-    view.drawPrice(data);
-  },
+  /** @param {{data: view.Bid}} message */
+  onMessage: ({ data }) => learnPrice(data),
+  onGap() {}, // The next price replaces all missed ones.
 });
-setInterval(() => priceTime && view.drawAge(Date.now() - clockError - priceTime), 100);
 
-gopush.subscribe("viewers:1", { after: "0", onMessage: ({ data }) => view.drawViewers(data) });
+const backendTime = followClock(() => getJSON("/time"));
+function drawPrice() {
+  const isConnected = !gopush.connection.state.error;
+  if (price.time) view.drawPrice(price, backendTime() - price.time, isConnected);
+}
+setInterval(drawPrice, 100);
+
+gopush.subscribe("viewers:1", {
+  after: "0",
+  onMessage: ({ data }) => view.drawViewers(data),
+  onGap() {}, // The next count replaces all missed ones.
+});
 
 function watchOutbid() {
+  /** @type {import("gopush").Inbox<view.Bid>} */
   const inbox = gopush.inbox(`outbid:#${session.user}`, { view: "unread" });
   inbox.watch(({ messages }) => view.drawOutbid(messages?.[0]?.data));
   view.onDismiss(() => inbox.markRead());

@@ -11,10 +11,11 @@ export const session = {
 };
 
 /**
- * Calls `fetch` with the user's session.
+ * Calls `fetch` with the user's session, and gives up after ten seconds.
  * @param {string} path
  * @param {RequestInit} [options]
  */
 export function callBackend(path, options) {
-  return fetch(path, { ...options, headers: { Authorization: session.user } });
+  const headers = { Authorization: session.user };
+  return fetch(path, { ...options, headers, signal: AbortSignal.timeout(10_000) });
 }

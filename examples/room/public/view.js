@@ -1,85 +1,124 @@
 // Draws the page, and reports what its user does. Text from other users always stays text.
 
+import { drawList, drawText, isBeingRead, keepPlace, make } from "../../lib/public/draw.js";
+import "../../lib/public/focus.js";
+import { setNotice } from "../../lib/public/notice.js";
+import { byID } from "../../lib/public/page.js";
 import { session } from "./session.js";
 
-/** @typedef {{id: string, user: string, text: string}} Comment */
-/** @typedef {{user: string, amount: number}} Bid */
+/** @typedef {{id: number, user: string, nonce: string, text: string}} Comment */
+/** @typedef {{user: string, amount: number, time: number}} Bid */
+/** @typedef {import("../../lib/public/outbox.js").Outbox} Outbox */
 
 /** The milliseconds from which the page warns that its price is old. */
 const staleAge = 5000;
-
-/** @param {string} id */
-const byID = (id) => /** @type {HTMLElement} */ (document.getElementById(id));
+/** The most comments that the page keeps while its user reads earlier ones. */
+const maxComments = 1000;
 
 /** @param {number} amount */
 const euros = (amount) => `€${amount.toLocaleString("en")}`;
 
+/** @param {{user: string, text: string}[]} lines */
+const markOwn = (lines) => lines.map((line) => ({ ...line, isOwn: line.user === session.user }));
+
+/** @param {{user: string, text: string, isOwn: boolean}} line */
+function createRow({ user, text, isOwn }) {
+  const parts = [make("strong", "", user), " ", make("bdi", "", text)];
+  return make("li", isOwn ? "own" : "", ...parts);
+}
+
+// The price and the bids
+
 const raises = byID("raises").querySelectorAll("button");
 
+/** @type {{amount: number, state: "pending" | "placed" | "refused" | "unknown", refusal?: string} | undefined} */
+let ownBid;
+
 /**
- * @param {string} user
- * @param {string} text
+ * @param {Bid} price the highest known bid
+ * @param {number} age in milliseconds, or Infinity if it is not known
+ * @param {boolean} isConnected
  */
-function createRow(user, text) {
-  const row = document.createElement("li");
-  const name = Object.assign(document.createElement("strong"), { textContent: user });
-  row.classList.toggle("own", user === session.user);
-  row.append(name, " ", text);
-  return row;
-}
+export function drawPrice({ user, amount }, age, isConnected) {
+  const isOld = age > staleAge && age < Infinity;
+  const isCurrent = isConnected && age <= staleAge;
+  const isOwn = user !== "" && user === session.user;
+  document.body.classList.toggle("current", isCurrent);
+  document.body.classList.toggle("stale", isOld || !isConnected);
+  document.body.classList.toggle("leading", isOwn);
+  setNotice("price", isOld ? "This page may be out of date." : "");
 
-let frame = 0;
+  const seconds = (Math.max(age, 0) / 1000).toFixed(1);
+  drawText(byID("price"), euros(amount));
+  drawText(byID("leader"), describeLeader(user, isOwn, isCurrent));
+  drawText(byID("age"), age < Infinity ? `This price is ${seconds} s old.` : "Its age is unknown.");
 
-/** @param {Comment[]} comments */
-export function drawComments(comments) {
-  // A crowd writes faster than a screen changes, so only the newest list is drawn.
-  cancelAnimationFrame(frame);
-  frame = requestAnimationFrame(() =>
-    byID("comments").replaceChildren(...comments.map(({ user, text }) => createRow(user, text))),
-  );
-}
+  // The price settles a bid whose response was lost, and outdates the news of a placed one.
+  if (ownBid?.state === "unknown" && isOwn && amount === ownBid.amount) ownBid.state = "placed";
+  if (ownBid?.state === "placed" && !isOwn) ownBid = undefined;
+  drawOwnBid();
 
-/** @param {unknown[]} data the bids, oldest first */
-export function drawBids(data) {
-  const bids = /** @type {Bid[]} */ (data).toReversed();
-  byID("bids").replaceChildren(...bids.map(({ user, amount }) => createRow(user, euros(amount))));
-}
-
-/** @param {unknown} data the highest bid */
-export function drawPrice(data) {
-  const { user, amount } = /** @type {Bid} */ (data);
-  const isLeading = user !== "" && user === session.user;
-  const leader = isLeading ? "You are" : `${user} is`;
-  byID("price").textContent = euros(amount);
-  byID("leader").textContent = user ? `${leader} leading.` : "Nobody has bid yet.";
-  byID("lot").classList.toggle("leading", isLeading);
   for (const button of raises) {
     button.value = String(amount + Number(button.dataset.raise));
-    button.textContent = `Bid ${euros(Number(button.value))}`;
-    button.disabled = isLeading;
+    drawText(button, `Bid ${euros(Number(button.value))}`);
+    // A button with the attribute "disabled" would lose the focus.
+    button.ariaDisabled = String((isOwn && isCurrent) || ownBid?.state === "pending");
   }
 }
 
-/** @param {number} age in milliseconds */
-export function drawAge(age) {
-  byID("age").textContent = `This price is ${(Math.max(age, 0) / 1000).toFixed(1)} s old.`;
-  byID("age").classList.toggle("stale", age > staleAge);
+/** @type {(user: string, isOwn: boolean, isCurrent: boolean) => string} */
+function describeLeader(user, isOwn, isCurrent) {
+  if (!user) return isCurrent ? "Nobody has bid yet." : "Nobody had bid yet.";
+  if (isOwn) return isCurrent ? "You are leading." : "You were leading.";
+  return isCurrent ? `${user} is leading.` : `${user} was leading.`;
 }
 
-/** @param {unknown} count */
-export function drawViewers(count) {
-  byID("viewers").textContent = `${count} watching`;
+function drawOwnBid() {
+  const bid = `Your bid of ${euros(ownBid?.amount ?? 0)}`;
+  const texts = {
+    pending: `${bid} is being sent…`,
+    placed: `${bid} is placed.`,
+    refused: `${bid} is refused. ${ownBid?.refusal}`,
+    unknown: `${bid} is not confirmed. Watch the list of bids.`,
+  };
+  byID("bid-result").className = ownBid?.state ?? "";
+  drawText(byID("bid-result"), ownBid ? texts[ownBid.state] : "");
 }
 
-/** @param {unknown} data the bid that has outbid the user, or undefined */
-export function drawOutbid(data) {
-  const bid = /** @type {Bid | undefined} */ (data);
+/** @param {(amount: string) => Promise<string>} bid returns why the bid is refused, or "" */
+export function onBid(bid) {
+  for (const button of raises) {
+    let aimedAt = ""; // The price can rise between the press and the release.
+    button.onpointerdown = () => (aimedAt = button.value);
+    button.onclick = async ({ detail: clicks }) => {
+      if (button.ariaDisabled === "true" || ownBid?.state === "pending") return;
+      const amount = Number((clicks && aimedAt) || button.value);
+      ownBid = { amount, state: "pending" };
+      drawOwnBid();
+      try {
+        const refusal = await bid(String(amount));
+        ownBid = { amount, state: refusal ? "refused" : "placed", refusal };
+      } catch {
+        ownBid = { amount, state: "unknown" };
+      }
+    };
+  }
+}
+
+/**
+ * @param {Bid[]} bids oldest first
+ * @param {boolean} [hasGap]
+ */
+export function drawBids(bids, hasGap) {
+  const lines = bids.toReversed().map(({ user, amount }) => ({ user, text: euros(amount) }));
+  drawList(byID("bids"), markOwn(lines), createRow);
+  byID("gap").hidden = !hasGap;
+}
+
+/** @param {Bid | undefined} bid the bid that has outbid the user */
+export function drawOutbid(bid) {
   byID("outbid").hidden = !bid;
-  if (!bid) return;
-  const text = `${bid.user} has outbid you with ${euros(bid.amount)}.`;
-  if (byID("outbid-text").textContent === text) return; // Only the connection's state has changed.
-  byID("outbid-text").textContent = text;
-  byID("bid-result").textContent = "";
+  if (bid) drawText(byID("outbid-text"), `${bid.user} has outbid you with ${euros(bid.amount)}.`);
 }
 
 /** @param {() => Promise<unknown>} dismiss */
@@ -88,39 +127,81 @@ export function onDismiss(dismiss) {
   byID("dismiss").onclick = () => dismiss().catch(() => {});
 }
 
-/** @param {(amount: string) => Promise<string>} bid returns the text for the user */
-export function onBid(bid) {
-  for (const button of raises) {
-    button.onclick = async ({ detail: clicks }) => {
-      if (clicks > 1) return; // The button may already show a higher amount.
-      const unknown = "Your bid is not confirmed. Watch the list of bids.";
-      byID("bid-result").textContent = await bid(button.value).catch(() => unknown);
-    };
-  }
+// The comments
+
+const input = /** @type {HTMLInputElement} */ (byID("text"));
+
+/** @type {Comment[]} */
+let comments = [];
+/** @type {Outbox} */
+let outbox;
+let frame = 0;
+
+/** @param {Comment[]} newest oldest first */
+export function drawComments(newest) {
+  const earlier = comments.filter(({ id }) => id < newest[0]?.id);
+  comments = [...earlier, ...newest].slice(-maxComments);
+  outbox.remove(({ nonce }) => newest.some((comment) => comment.nonce === nonce));
+
+  // A crowd writes faster than a screen changes, so only the newest list is drawn.
+  cancelAnimationFrame(frame);
+  frame = requestAnimationFrame(() => {
+    if (!isBeingRead(byID("scroller"))) comments = newest;
+    keepPlace(byID("scroller"), () => drawList(byID("comments"), markOwn(comments), createRow));
+    drawOutbox();
+  });
 }
 
-/** @param {(text: string) => Promise<void>} publish */
-export function onComment(publish) {
-  const input = /** @type {HTMLInputElement} */ (byID("text"));
-  byID("write").onsubmit = async (event) => {
+/** @param {Outbox} given */
+export function sendCommentsWith(given) {
+  outbox = given;
+  byID("send").removeAttribute("disabled");
+  byID("write").onsubmit = (event) => {
     event.preventDefault();
     const text = input.value;
-    input.value = byID("comment-result").textContent = "";
-    try {
-      await publish(text);
-    } catch (error) {
-      input.value ||= text;
-      byID("comment-result").textContent = explain(error);
-    }
+    input.value = "";
+    if (outbox.posts.some((post) => post.state === "pending" && post.text === text)) return;
+    outbox.remove(({ state }) => state === "sent");
+    outbox.send(text).then(drawOutbox);
+    drawOutbox();
+    byID("scroller").scrollTop = 0;
+    byID("outbox").scrollTop = byID("outbox").scrollHeight;
   };
 }
 
-/** @param {unknown} error of `publish` */
-function explain(error) {
-  const { code, cause } = /** @type {import("gopush").GopushError} */ (error);
-  if (code === "refused") return /** @type {Error} */ (cause).message; // from the hook
-  if (code === "rate_limited") return "You are writing too fast.";
-  return "Your comment is not confirmed.";
+/** Draws the user's comments that the room's list has not shown. A slow link may skip them. */
+function drawOutbox() {
+  drawList(byID("outbox"), outbox.posts, ({ nonce, text, state, error }) => {
+    const reason = error?.code === "refused" ? Object(error.cause).message : ""; // from the hook
+    const note = { pending: "Sending…", sent: "Sent", refused: `Not sent. ${reason}` }[state];
+    const parts = [make("bdi", "", text), make("small", "", note)];
+    if (state === "refused") {
+      parts.push(createTakeBack("Edit", nonce, text), createTakeBack("Discard", nonce, ""));
+    }
+    return make("li", state, ...parts);
+  });
+}
+
+/**
+ * Returns a button that removes a refused comment, and adds a text to the field.
+ * @type {(label: string, nonce: string, text: string) => HTMLElement}
+ */
+function createTakeBack(label, nonce, text) {
+  const button = make("button", "", label);
+  button.onclick = () => {
+    input.value = [text, input.value].filter(Boolean).join(" ");
+    input.focus();
+    outbox.remove((post) => post.nonce === nonce);
+    drawOutbox();
+  };
+  return button;
+}
+
+// The header
+
+/** @param {unknown} count */
+export function drawViewers(count) {
+  drawText(byID("viewers"), `${count} watching`);
 }
 
 function drawUser() {
@@ -134,7 +215,7 @@ export function onSignIn(signedIn) {
   for (const button of byID("sign-in").querySelectorAll("button")) {
     button.onclick = () => {
       session.user = button.textContent;
-      byID("bid-result").textContent = byID("comment-result").textContent = "";
+      ownBid = undefined;
       drawUser();
       signedIn();
     };
