@@ -100,12 +100,13 @@ func (db *database) advanceExport(id int) (export, bool) {
 	return db.board.Export, true
 }
 
-// cancelExport cancels the export if the user is its author.
-func (db *database) cancelExport(user string) {
+// cancelExport cancels an export if it is still running, and the user is its author. The user's page
+// may be out of date, so the export may have ended, or another one may have begun.
+func (db *database) cancelExport(user string, id int) {
 	db.mu.Lock()
 	defer db.mu.Unlock()
 
-	if db.board.Export.Author == user {
+	if e := db.board.Export; e.ID == id && e.IsRunning() && e.Author == user {
 		db.board.Export = export{}
 	}
 }

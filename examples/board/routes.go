@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"gopush/examples/lib"
 	"gopush/examples/lib/node"
 	element "gopush/sdk/js/src/live"
 )
@@ -48,6 +49,7 @@ func newHandler(n *node.Node, exportTime time.Duration) (http.Handler, error) {
 	mux.Handle("/gopush/", http.StripPrefix("/gopush", proxy))
 	mux.Handle("GET /style.css", http.FileServerFS(files))
 	mux.Handle("GET /public/forms.js", http.FileServerFS(files))
+	mux.Handle("GET /lib/", lib.Handler())
 	mux.HandleFunc("GET /static/live-recorder.js", serveRecorder)
 	mux.HandleFunc("GET /{$}", a.servePage)
 	mux.HandleFunc("POST /session", setSession)
@@ -57,7 +59,7 @@ func newHandler(n *node.Node, exportTime time.Duration) (http.Handler, error) {
 	mux.Handle("POST /comments/{id}/delete", a.change(a.deleteComment))
 	mux.Handle("POST /cheers", a.change(func(*http.Request) { a.db.cheer() }))
 	mux.Handle("POST /export", a.change(a.startExport))
-	mux.Handle("POST /export/cancel", a.change(func(r *http.Request) { a.db.cancelExport(currentUser(r)) }))
+	mux.Handle("POST /export/{id}/cancel", a.change(a.cancelExport))
 	mux.Handle("POST /node/stop", signedIn(a.stopNode))
 	mux.Handle("POST /node/start", signedIn(a.restartNode))
 	return http.NewCrossOriginProtection().Handler(mux), nil
@@ -139,6 +141,12 @@ func commentURL(id int) string { return fmt.Sprint("/#comment-", id) }
 func (a *app) startExport(r *http.Request) {
 	if id, ok := a.db.startExport(currentUser(r)); ok {
 		go a.runExport(id)
+	}
+}
+
+func (a *app) cancelExport(r *http.Request) {
+	if id, err := strconv.Atoi(r.PathValue("id")); err == nil {
+		a.db.cancelExport(currentUser(r), id)
 	}
 }
 

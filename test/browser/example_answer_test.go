@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // mockModel is an OpenAI-compatible API. It answers with "1 2 3 " and so on, until the test ends
@@ -264,14 +265,13 @@ func TestAnswerExampleKeepsTheQuestion(t *testing.T) {
 			p.ask("Count")
 			p.awaitList("#problem", "There is no connection.")
 			p.awaitField("#question", "Count")
-			p.evaluate(`document.querySelector("#problem").textContent = ""`)
 			network.node.Cut()
-			p.awaitList("#problem", "There is no connection.")
+			p.awaitText("#notice", "No connection")
 		})
 
 		t.Run("double click", func(t *testing.T) {
 			p := p.on(t)
-			p.awaitList("#problem", "")
+			p.awaitList("#notice", "")
 			p.fill("#question", "Count")
 			network.backend.Hold()
 			p.doubleClick("Send")
@@ -294,7 +294,30 @@ func TestAnswerExampleKeepsTheQuestion(t *testing.T) {
 			p.awaitList("li.complete .answer", model.next().finish())
 			p.awaitList(".question", "Count")
 			p.awaitEndOf("main", ".answer")
+			p.awaitList("#problem", "")
 		})
+	})
+}
+
+func TestAnswerExampleLeavesItsReaderAlone(t *testing.T) {
+	testenv.Slow(t)
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		model := newMockModel(t)
+		p := b.browse(t, startExample(t, "answer", append(model.variables(), "MODEL_NAME="+strings.Repeat("counter_", 12))...))
+		p.resize(360, 640)
+		p.ask("Count")
+		p.awaitText(".answer", "1 2 3 ")
+		p.expectNoOverflow("header")
+
+		selected := p.selectText(".answer", 5)
+		p.await(`document.querySelector(".answer").textContent.length > ` + p.evaluate(`document.querySelector(".answer").textContent.length`))
+		p.expectValue("String(getSelection())", selected)
+
+		// The button Stop disappears when the answer ends.
+		p.focusPage()
+		p.evaluate(`document.querySelector("#stop").focus()`)
+		p.awaitList("li.complete .answer", model.next().finish())
+		p.expectFocusInside("#composer")
 	})
 }
 

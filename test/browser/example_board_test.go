@@ -13,14 +13,14 @@ import (
 
 // startBoard starts the example, and returns its process and its address. Its node keeps its files
 // in the folder temp, and listens on the address public.
-func startBoard(t *testing.T, temp, public string) (*exec.Cmd, string) {
+func startBoard(t *testing.T, temp, public string, flags ...string) (*exec.Cmd, string) {
 	t.Helper()
 	needSDKProject(t) // The node then has the bell.
 	program, addr := filepath.Join(t.TempDir(), "board"), testenv.FreeAddress(t)
 	testkit.RunToEnd(t, exec.Command("go", "build", "-o", program, "../../examples/board"))
 	_, port, _ := net.SplitHostPort(addr)
 	// Both users must act before an export ends, which takes a while in a busy browser.
-	cmd := exec.Command(program, "-export", "90s")
+	cmd := exec.Command(program, append([]string{"-export", "90s"}, flags...)...)
 	cmd.Env = append(os.Environ(), "PORT="+port, "TMPDIR="+temp, "EXAMPLE_GOPUSH="+testkit.BinaryPath(),
 		"GOPUSH_PUBLIC="+public, "GOPUSH_ADMIN="+testenv.FreeAddress(t))
 	testkit.SetProcessGroup(cmd)
@@ -232,6 +232,61 @@ func TestBoardExampleActsOnlyAsTheUserInItsHeader(t *testing.T) {
 
 		second.commentOnBoard("From Ben")
 		second.awaitList("#comments li strong, #cheers, #export h2", "Ben", "Ada", "0", "Export")
+	})
+}
+
+func TestBoardExampleResumesAfterASignIn(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t))
+		first := b.browse(t, "http://"+addr)
+		first.signInToBoard("Ada")
+		second := first.newSibling()
+		second.navigate("http://" + addr)
+
+		// The text is either sent, or stays in its field.
+		for _, c := range []struct{ button, counts, field string }{{"Send", "1|0", ""}, {"Cheer", "1|1", "Still me"}} {
+			second.submit("Sign out")
+			first.fill("[name=text]", "Still me")
+			first.click(c.button)
+			first.await(`document.querySelector("#board[stale=stopped]") && !document.querySelector("#problem").hidden`)
+			second.signInToBoard("Ada")
+
+			first.click(c.button)
+			first.awaitList("#count, #cheers", c.counts)
+			first.await(`document.querySelector("#board:not([stale])").refresh`)
+			first.awaitField("[name=text]", c.field)
+		}
+		second.commentOnBoard("Are you there?")
+		first.awaitList("#count, #cheers", "2", "1")
+		first.awaitField("[name=text]", "Still me")
+	})
+}
+
+func TestBoardExampleCancelsOnlyTheExportThatItShows(t *testing.T) {
+	testenv.Slow(t)
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t), "-export", "15s")
+		p := b.browse(t, "http://"+addr)
+		p.signInToBoard("Ada")
+		p.focusPage()
+		p.pressOn("#export button")
+		cancel := p.await(`document.querySelector("#export [action*=cancel]").action`)
+		p.evaluate(`document.querySelector("#export button").focus()`)
+		cancelAndRead := `fetch(` + quoteJS(cancel) + `, { method: "POST" }).then((response) => response.text())`
+
+		p.awaitText("#export", "Download the comments")
+		p.expectFocusInside("#export")
+		p.expectValue(cancelAndRead+`.then((page) => page.includes("Download the comments"))`, "true")
+
+		p.pressOn("#export button")
+		p.awaitList("#export button", "Cancel")
+		p.expectValue(cancelAndRead+`.then((page) => page.includes("Export by Ada"))`, "true")
+
+		p.commentOnBoard("Oops")
+		p.focusPage()
+		p.pressOn("#comments li button")
+		p.awaitList("#count", "0")
+		p.expectFocusInside("#comments")
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/testenv"
 )
 
 // signInToChat opens the chat in a new tab, and signs in.
@@ -69,11 +70,7 @@ func TestChatExample(t *testing.T) {
 		ada.awaitList("#members .name", "Ada", "Ben", "Cleo")
 
 		// After a reload, the page shows the newest 30 messages and can load the others.
-		ada.evaluate(`for (let i = 1; i <= 30; i++) {
-			document.querySelector("#text").value = "number " + i;
-			document.querySelector("#composer").requestSubmit();
-		}`)
-		ada.awaitText("#messages li:last-child", "number 30")
+		ada.flood(30)
 		ben.navigate(url)
 		ben.awaitList("#messages li:first-child p", "number 1")
 		ben.click("Show earlier messages")
@@ -139,6 +136,89 @@ func TestChatExampleSendsEachMessageOnce(t *testing.T) {
 		ada.awaitList("#messages p", "zero", "one", "two", "three", "four")
 		ada.awaitList("#outbox li, #problem", "")
 		ben.awaitList("#rooms .badge", "5")
+	})
+}
+
+// flood sends the chat messages "number 1", "number 2" and so on, and waits for the last one.
+func (p *tab) flood(count int) {
+	p.t.Helper()
+	p.evaluate(fmt.Sprintf(`for (let i = 1; i <= %d; i++) {
+		document.querySelector("#text").value = "number " + i;
+		document.querySelector("#composer").requestSubmit();
+	}`, count))
+	p.awaitText("#messages li:last-child", fmt.Sprint("number ", count))
+}
+
+func TestChatExampleFindsItsMessageBehindManyOthers(t *testing.T) {
+	inFirstBrowser(t, func(t *testing.T, b *browser) {
+		url := startExample(t, "chat", "GOPUSH_CLIENT_PUBLISH_RATE=0")
+		network := newExampleNetwork(t, url, testkit.DoHTTP(t, "GET", url+"/api/session", "").Body)
+		ada, ben := b.signInToChat(t, network.url, "Ada"), b.signInToChat(t, url, "Ben")
+
+		// The room is empty at first. A user who goes offline has no list to continue.
+		for text, c := range map[string]struct{ leave, comeBack func() }{
+			"lost link": {network.node.Cut, network.node.Release},
+			"offline":   {func() { ada.click("Go offline") }, func() { network.node.Release(); ada.click("Go online") }},
+		} {
+			ada.await(`document.querySelectorAll("#members li").length === 2`)
+			network.node.Hold()
+			ada.fill("#text", text)
+			ada.press("Enter")
+			ben.awaitText("#messages li:last-child", text)
+			c.leave()
+			ben.flood(70)
+			c.comeBack()
+
+			ada.say("after " + text)
+			ben.awaitText("#messages li:last-child", "after "+text)
+			ben.expectValue(`[...document.querySelectorAll("#messages p")].filter((p) => p.textContent === `+quoteJS(text)+`).length`, "1")
+		}
+	})
+}
+
+func TestChatExampleLeavesItsReaderAlone(t *testing.T) {
+	testenv.Slow(t)
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		url := startExample(t, "chat", "GOPUSH_CLIENT_PUBLISH_RATE=0")
+		longName := strings.Repeat("W", 30)
+		ada, other := b.signInToChat(t, url, "Ada"), b.signInToChat(t, url, longName)
+
+		other.say("Copy this.")
+		selected := ada.selectText("#messages p", 4)
+		other.flood(31)
+		ada.awaitText("#messages", "number 31")
+		ada.expectValue("String(getSelection())", selected)
+
+		// A badge appears while its link is pressed.
+		other.evaluate(`location.hash = "design"`)
+		other.awaitText("#room-name", "design")
+		ada.clickSlowly("#\ndesign", func() {
+			other.flood(11)
+			ada.awaitList("#rooms .badge", "11")
+		})
+		ada.awaitText("#room-name", "design")
+
+		ada.navigate("about:blank")
+		for _, room := range []string{"design", "random"} {
+			other.evaluate(`location.hash = "` + room + `"`)
+			other.awaitText("#room-name", room)
+			other.flood(10)
+		}
+		other.evaluate(`location.hash = "general"`)
+		ada.navigate(url)
+		ada.resize(360, 640)
+		ada.awaitList("#rooms .badge", "10", "10")
+		ada.focusPage()
+		ada.pressOn("#earlier:not([hidden])")
+		ada.awaitText("#messages", "Copy this.")
+		ada.expectFocusInside("#scroller")
+		other.awaitTypingSeenBy(ada, longName+" is typing…")
+		ada.expectNoOverflow("nav, #chat main, #scroller")
+
+		ada.focusPage()
+		ada.pressOn("#members button")
+		ada.awaitList("#members .name", "Ada")
+		ada.expectFocusInside("#members")
 	})
 }
 

@@ -1,7 +1,9 @@
 // The page follows the questions of one chat, and shows the answer to each of them.
 
 import { connect } from "gopush";
+import "../../lib/public/focus.js";
 import { manageLogin } from "../../lib/public/login.js";
+import { keepTrying, showProblemsOf } from "../../lib/public/notice.js";
 import { callBackend, showProblem } from "../../lib/public/page.js";
 import { Answer } from "./answer.js";
 import { element, Turn } from "./view.js";
@@ -17,10 +19,9 @@ const chat = location.hash.slice(1);
 addEventListener("hashchange", () => location.reload());
 element("#second-tab").setAttribute("href", location.href);
 
-const { url, user, model } = await callBackend("/api/chat", { chat }).catch((error) => {
-  showProblem(error);
-  throw error;
-});
+const { url, user, model } = await keepTrying((signal) =>
+  callBackend("/api/chat", { chat }, signal),
+);
 const gopush = connect({ url, token: async () => (await callBackend("/api/token")).token });
 gopush.setUser(user);
 manageLogin(gopush);
@@ -29,6 +30,13 @@ element("#model").textContent = model
   : "No model is set, so every answer is a fixed text";
 
 const unfinished = () => [...answers.values()].filter((answer) => answer.state === "streaming");
+const notSent = "Not sent: ask again when this answer has ended.";
+
+function drawStreaming() {
+  const isStreaming = unfinished().length > 0;
+  document.body.classList.toggle("streaming", isStreaming);
+  if (!isStreaming && element("#problem").textContent === notSent) showProblem(null);
+}
 
 /**
  * Adds a question to the page, and shows its answer.
@@ -41,7 +49,7 @@ function addAnswer(id, text) {
   answers.set(id, answer);
   answer.watch(() => {
     turn.show(answer);
-    document.body.classList.toggle("streaming", unfinished().length > 0);
+    drawStreaming();
   });
 }
 
@@ -49,7 +57,7 @@ function removeAnswers() {
   answers.forEach((answer) => answer.unwatch?.());
   answers.clear();
   element("#turns").replaceChildren();
-  document.body.classList.remove("streaming");
+  drawStreaming();
 }
 
 /** @type {(role: "user" | "assistant", text: string) => object[]} returns a message of the AI SDK, if there is a text */
@@ -62,7 +70,7 @@ composer.addEventListener("submit", async (event) => {
   const text = question.value;
   if (text.trim() === "") return;
   if (composer.ariaBusy || unfinished().length > 0) {
-    return showProblem(new Error("Not sent: ask again when this answer has ended."));
+    return showProblem(new Error(notSent));
   }
   const messages = [...answers.values(), { question: text, text: "" }].flatMap(
     ({ question, text }) => [...toMessages("user", question), ...toMessages("assistant", text)],
@@ -75,7 +83,9 @@ composer.addEventListener("submit", async (event) => {
     showProblem(error);
   });
   composer.ariaBusy = null;
+  drawStreaming();
 });
+element("#send").removeAttribute("disabled");
 element("#stop").addEventListener("click", () => {
   unfinished().forEach((answer) => answer.stream.stop().catch(showProblem));
   question.focus();
@@ -86,8 +96,8 @@ element("#kill").addEventListener("click", () =>
 
 /** @type {import("gopush").Stream<{id: string, question: string}>} */
 const questions = gopush.stream(`chat:${chat}#${user}`);
-questions.watch(({ chunks, error }) => {
-  showProblem(error);
+showProblemsOf(questions);
+questions.watch(({ chunks }) => {
   document.body.classList.toggle("ready", chunks !== undefined);
   if (!chunks) removeAnswers(); // After a sign-out, the client has no data.
   chunks?.forEach(({ id, question }) => answers.has(id) || addAnswer(id, question));

@@ -1,5 +1,7 @@
 // Draws the questions and answers. All text is inserted as text, and never as HTML.
 
+import { drawText, keepPlace } from "../../lib/public/draw.js";
+
 /**
  * Returns the element that a selector names.
  * @param {string} selector
@@ -31,13 +33,11 @@ export class Turn {
 
   /** @param {import("./answer.js").Answer} answer */
   show({ text, state, problem }) {
-    const scroller = element("main");
-    const { scrollTop, scrollHeight } = scroller;
-    this.#item.className = state;
-    this.#item.ariaBusy = String(state === "streaming");
-    element(".answer", this.#item).textContent = text;
-    element(".note", this.#item).textContent = state === "failed" ? problem : notes[state];
-    // The page scrolls from its end, so new text would move what a user is reading further up.
-    if (scrollTop < -60) scroller.scrollTop = scrollTop - (scroller.scrollHeight - scrollHeight);
+    keepPlace(element("main"), () => {
+      this.#item.className = state;
+      this.#item.ariaBusy = String(state === "streaming");
+      drawText(element(".answer", this.#item), text);
+      drawText(element(".note", this.#item), state === "failed" ? problem : notes[state]);
+    });
   }
 }

@@ -1,8 +1,11 @@
 // Sends the board's forms in the background. A browser would load a new page for each of them, and
 // thereby drop a half-written comment and the scroll position.
 
+import "../../lib/public/focus.js";
+
 const board = /** @type {HTMLElement & {refresh?(): void}} */ (document.getElementById("board"));
 const problem = /** @type {HTMLElement} */ (document.getElementById("problem"));
+const findField = () => /** @type {HTMLInputElement} */ (board.querySelector("[name=text]"));
 
 // The second click of a double click would send a form again. Further clicks are meant.
 board.addEventListener("click", (event) => {
@@ -23,6 +26,15 @@ board.addEventListener("submit", async (event) => {
   if (!response?.ok) {
     problem.hidden = false;
     if (form.text) form.text.value = `${body.get("text")} ${form.text.value}`.trim();
+  } else if (board.getAttribute("stale") === "stopped") {
+    reloadWithDraft(); // A sign-out has stopped the element, and the user has signed in again.
   }
   board.refresh(); // No signal arrives while the node is stopped.
 });
+
+function reloadWithDraft() {
+  addEventListener("pagehide", () => sessionStorage.setItem("draft", findField().value));
+  location.reload();
+}
+findField().value ||= sessionStorage.getItem("draft") ?? "";
+sessionStorage.removeItem("draft");

@@ -1,6 +1,8 @@
 // Signs the user in, connects to gopush, and connects the rooms to the page.
 
 import { connect } from "gopush";
+import "../../lib/public/focus.js";
+import { keepTrying, showProblemsOf } from "../../lib/public/notice.js";
 import { byID, callBackend, reloadAllTabs, showProblem } from "../../lib/public/page.js";
 import { Room } from "./room.js";
 import { describePerson, drawMembers, drawMessages, drawRooms, drawTyping } from "./view.js";
@@ -30,11 +32,9 @@ function showSignIn(notice) {
  * @param {import("gopush").Client} gopush
  */
 function manageConnection(gopush) {
+  showProblemsOf(gopush.connection);
   gopush.connection.watch(({ status, error }) => {
     const isClosed = error?.code === "closed";
-    byID("connection").className = status;
-    byID("connection").textContent =
-      status === "live" ? "Connected" : isClosed ? "Offline" : "Connecting…";
     byID("toggle-connection").textContent = isClosed ? "Go online" : "Go offline";
     byID("toggle-connection").onclick = () => (isClosed ? gopush.reconnect() : gopush.close());
     // The client reconnects by itself, unless gopush or the backend has refused the user for good.
@@ -58,7 +58,7 @@ function manageComposer(currentRoom, draw) {
   byID("composer").onsubmit = (event) => {
     event.preventDefault();
     input.focus();
-    if (input.value.trim() === "") return;
+    if (!/[^\s\p{Default_Ignorable_Code_Point}]/u.test(input.value)) return; // It looks blank.
     showProblem(null);
     currentRoom().send(input.value.trim()).catch(showProblem).finally(draw);
     draw();
@@ -94,16 +94,13 @@ function showChat({ user, rooms: descriptions, url }) {
   byID("me").replaceChildren(...describePerson(user));
   byID("earlier").onclick = () => currentRoom().inbox.loadMore();
   window.onhashchange = document.onvisibilitychange = draw;
-  window.onbeforeunload = (event) => {
-    if (rooms.some((room) => room.outbox.length > 0)) event.preventDefault();
-  };
   rooms.forEach((room) => room.watch(user.id, draw));
   manageConnection(gopush);
   manageComposer(currentRoom, draw);
   input.focus();
 }
 
-const session = await callBackend("/api/session");
+const session = await keepTrying((signal) => callBackend("/api/session", null, signal));
 if (session.user) {
   showChat(session);
 } else {

@@ -1,14 +1,15 @@
 // A room is two keys: "room:NAME" for messages and presence, and "typing:NAME" for typing events.
 // This file has all calls to gopush for them, and knows nothing about the page.
 
+import { Outbox } from "../../lib/public/outbox.js";
+import { sleep } from "../../lib/public/page.js";
+
 /** @typedef {{name: string, isModerator: boolean}} Info the claim "info" of a user's token */
 /** @typedef {Info & {user: string}} Person */
 /** @typedef {{id: string, text: string, sender?: Person, time: Date}} Message */
-/** @typedef {{text: string, nonce: number}} Post the random nonce tells a repeated post from a new one */
 
 const typingInterval = 2000; // milliseconds between the typing events of a user
 const typingTimeout = 5000; // milliseconds after which a user is no longer shown as typing
-const retryPause = 1000; // milliseconds between the attempts to send a message
 
 /**
  * Returns the person that gopush names as the sender or member. It takes the name from the user's
@@ -27,13 +28,14 @@ export class Room {
   members = [];
   hasEarlier = false;
   draft = "";
-  /** @type {Post[]} the user's messages that the node has not confirmed yet, oldest first */
-  outbox = [];
+  /** The user's messages that the node has not confirmed yet. */
+  outbox = new Outbox((post) => this.#publishOnce(post));
   /** @type {Map<string, {name: string, timer: number}>} the other users who are typing */
   typists = new Map();
   #lastTyped = 0;
   #lastRead = "";
-  #lastDelivery = Promise.resolve();
+  /** The post that was published last, and the time of the room's newest message before that. */
+  #attempt = { nonce: "", since: 0 };
   #gopush;
 
   /**
@@ -90,8 +92,9 @@ export class Room {
         });
       onChange();
     };
-    this.#gopush.subscribe(`typing:${this.name}`, { onMessage: noteTyping(true) });
-    this.#gopush.subscribe(`room:${this.name}`, { onMessage: noteTyping(false) });
+    const onGap = () => {}; // A typist disappears after a while anyway.
+    this.#gopush.subscribe(`typing:${this.name}`, { onMessage: noteTyping(true), onGap });
+    this.#gopush.subscribe(`room:${this.name}`, { onMessage: noteTyping(false), onGap });
   }
 
   /** Marks the loaded messages as read, on all devices of the user. */
@@ -108,36 +111,32 @@ export class Room {
    * @param {string} text
    */
   async send(text) {
-    const post = { text, nonce: Math.random() };
     this.draft = "";
     this.#lastTyped = 0;
-    this.outbox.push(post);
-    const deliver = () => this.#deliver(post);
-    try {
-      await (this.#lastDelivery = this.#lastDelivery.then(deliver, deliver));
-    } catch (error) {
-      this.draft = `${this.draft} ${text}`.trim();
-      throw error;
-    } finally {
-      this.outbox.shift();
-    }
+    const post = await this.outbox.send(text);
+    this.outbox.remove((other) => other === post);
+    if (post.state === "sent") return;
+    this.draft = `${this.draft} ${text}`.trim();
+    throw post.error;
   }
 
   /**
-   * Publishes a post until the room has it. A call that loses its connection may still have
-   * worked, so each attempt first waits for the room's current messages.
-   * @param {Post} post
+   * Publishes a post, unless the room has it. A call that has lost its connection may still have
+   * worked, so this first looks through all messages since the post's first attempt.
+   * @param {{nonce: string, text: string}} post
    */
-  async #deliver(post) {
-    for (; ; await new Promise((resolve) => setTimeout(resolve, retryPause))) {
-      const { status, messages } = this.inbox.state;
+  async #publishOnce(post) {
+    for (; ; await sleep(250)) {
+      const { status, messages, hasMore } = this.inbox.state;
       if (status !== "live") continue;
       if (messages.some(({ data }) => data?.nonce === post.nonce)) return;
-      try {
-        return await this.#gopush.publish(`room:${this.name}`, post);
-      } catch (error) {
-        if (!Object(error).temporary && Object(error).code !== "closed") throw error;
-      }
+
+      const isRetry = this.#attempt.nonce === post.nonce;
+      if (!isRetry) this.#attempt = { nonce: post.nonce, since: Number(messages[0]?.time ?? 0) };
+      const mayBeEarlier =
+        isRetry && hasMore && Number(messages.at(-1)?.time) >= this.#attempt.since;
+      if (!mayBeEarlier) return this.#gopush.publish(`room:${this.name}`, post);
+      this.inbox.loadMore();
     }
   }
 

@@ -1,7 +1,8 @@
 // The overview: it sends notifications through the backend, shows what the backend knows about
 // them, and opens and closes the two apps.
 
-import { byID, callBackend, showProblem } from "../../lib/public/page.js";
+import { drawList, make } from "../../lib/public/draw.js";
+import { byID, callBackend, showProblem, sleep } from "../../lib/public/page.js";
 
 byID("notify").onsubmit = (event) => {
   event.preventDefault();
@@ -42,12 +43,7 @@ function toggleApp(section) {
  * @param {string} detail
  */
 function listItem(text, detail) {
-  const item = document.createElement("li");
-  item.append(
-    Object.assign(document.createElement("span"), { textContent: text }),
-    Object.assign(document.createElement("small"), { textContent: detail }),
-  );
-  return item;
+  return make("li", "", make("span", "", text), make("small", "", detail));
 }
 
 /** @param {{device?: string, unread: number}} receipt a receipt without a device is the read marker */
@@ -64,11 +60,13 @@ function receiptItem({ device, unread }) {
 async function showReport() {
   /** @type {{receipts: {device?: string, unread: number}[], fallbacks: {text: string, time: string}[]}} */
   const { receipts, fallbacks } = await callBackend("/api/report");
-  byID("receipts").replaceChildren(...receipts.map(receiptItem));
-  byID("fallbacks").replaceChildren(
-    ...fallbacks
-      .reverse()
-      .map(({ text, time }) => listItem(text, new Date(time).toLocaleTimeString())),
+  drawList(
+    byID("receipts"),
+    receipts.map(({ device, unread }) => ({ device, unread })),
+    receiptItem,
+  );
+  drawList(byID("fallbacks"), fallbacks.reverse(), ({ text, time }) =>
+    listItem(text, new Date(time).toLocaleTimeString()),
   );
 }
 
@@ -76,6 +74,8 @@ document
   .querySelectorAll("section")
   .forEach((section) => section.dataset.device && toggleApp(section));
 for (;;) {
-  await showReport().catch((error) => byID("receipts").replaceChildren(error.message));
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  await showReport().catch((error) =>
+    drawList(byID("receipts"), [error.message], (text) => listItem(text, "")),
+  );
+  await sleep(500);
 }

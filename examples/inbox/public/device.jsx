@@ -5,9 +5,10 @@ import { Inbox } from "gopush/inbox";
 import { GopushProvider } from "gopush/react";
 import { createRoot } from "react-dom/client";
 import { manageLogin } from "../../lib/public/login.js";
+import { keepTrying } from "../../lib/public/notice.js";
 import { byID, callBackend } from "../../lib/public/page.js";
 
-const { url, user } = await callBackend("/api/session");
+const { url, user } = await keepTrying((signal) => callBackend("/api/session", null, signal));
 
 // A client with a device name acknowledges the messages that it receives, which a closed or frozen
 // tab cannot do. A real app sets "device: true", and the package then creates and keeps a name.
