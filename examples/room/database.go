@@ -37,7 +37,7 @@ func (db *database) addBid(user string, amount int) (refusal string) {
 	case user == db.highest.User:
 		return "You already had the highest bid."
 	case amount <= price:
-		return fmt.Sprintf("The price was already €%d.", price)
+		return "The price had already reached that amount."
 	case amount > price+maxRaise:
 		return fmt.Sprintf("Raise the price by at most €%d.", maxRaise)
 	}

@@ -115,12 +115,13 @@ func consolePausesScrolledMessages(t *testing.T, b *browser) {
 func consoleShowsCommandsThatWork(t *testing.T, b *browser) {
 	const key = "-a -- b"
 	n := testkit.StartNode(t)
-	id := n.PushID(url.PathEscape(key), "hello", "")
+	n.Push(url.PathEscape(key), "hello", "")
 	mustSend(t, "DELETE", n.AdminURL("/v1/keys/"+url.PathEscape(key)+"/connections"), "")
 	p := b.openConsoleTab(t, n.AdminURL("/#/try"))
 	footersCommand := func() *exec.Cmd {
 		cmd := exec.Command(testenv.Program(t, "sh"), "-c", `exec "$0" `+strings.TrimPrefix(p.text("#foot code"), "gopush "), testkit.BinaryPath())
 		cmd.Dir = t.TempDir()
+		testkit.SetProcessGroup(cmd)
 		return cmd
 	}
 
@@ -132,10 +133,13 @@ func consoleShowsCommandsThatWork(t *testing.T, b *browser) {
 	})
 
 	for screen, want := range map[string]string{
-		"key/" + url.PathEscape(key) + "?user=-u": id, "keys?prefix=-a": key, "audit?key=" + url.QueryEscape(key): key,
+		"key/" + url.PathEscape(key) + "?user=-u": `User "-u" has not subscribed`,
+		"keys?prefix=-a":                    key,
+		"audit?key=" + url.QueryEscape(key): key,
 	} {
 		p.openConsole(n.AdminURL("/#/" + screen))
-		if output, err := footersCommand().CombinedOutput(); err != nil || !strings.Contains(string(output), want) {
+		// The command "why" also fails if the message has not arrived.
+		if output, err := footersCommand().Output(); !strings.Contains(string(output), want) {
 			t.Errorf("%s printed %q (error: %v), want %q", p.text("#foot code"), output, err, want)
 		}
 	}

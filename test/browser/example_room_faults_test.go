@@ -148,7 +148,7 @@ func roomWithDeadNode(t *testing.T, b *browser, r *testRoom) {
 	p.awaitList("#price, #leader, #bid-result.placed", "€140", "You were leading.", "Your bid of €140 is placed.")
 	r.bid("Ben", 200)
 	p.click("Bid €190")
-	p.awaitList("#price, #leader, #bid-result.refused", "€200", "Ben was leading.", "Your bid of €190 is refused. The price was already €200.")
+	p.awaitList("#price, #leader, #bid-result.refused", "€200", "Ben was leading.", "Your bid of €190 is refused. The price had already reached that amount.")
 
 	p.commentInRoom("one")
 	p.fill("#text", "two")
@@ -215,7 +215,7 @@ func roomKeepsFocusAndAmount(t *testing.T, b *browser, r *testRoom) {
 	p.awaitList("#leader, #bid-result", "You are leading.", "Your bid of €130 is placed.")
 
 	r.bid("Ben", 140)
-	p.awaitList("#leader, #bid-result, #outbid-text", "Ben is leading.", "", "Ben has outbid you with €140.")
+	p.awaitList("#leader, #outbid-text, #bid-result", "Ben is leading.", "Ben has outbid you with €140.", "")
 	p.expectValue("document.activeElement.textContent", "Bid €150")
 	p.focusPage()
 	p.pressOn("#dismiss")

@@ -124,7 +124,7 @@ func checkRoomCrowd(ada, ben *tab, url string) {
 
 	ada.click("Bid €190")
 	ben.awaitText("#outbid:not([hidden])", "Ada has outbid you with €190.")
-	ada.resize(960, 620)
+	ada.resize(960, 648)
 	ada.click("Add a crowd")
 	ada.awaitList("#viewers", "252 watching")
 	ada.await(listsAreFull)
