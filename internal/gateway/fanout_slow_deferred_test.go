@@ -337,7 +337,7 @@ func (f *redisLoop) deferPass(c *conn, pass *fanoutPass, first int) *deferredQue
 	return q
 }
 
-func TestDeferredPassIsJoinedOnlyIfAllOfItIsDue(t *testing.T) {
+func TestDeferredPassIsSentInOnePieceOnlyIfAllOfItIsDue(t *testing.T) {
 	t.Parallel()
 	const all = 200
 	for _, tt := range []struct {
@@ -350,12 +350,12 @@ func TestDeferredPassIsJoinedOnlyIfAllOfItIsDue(t *testing.T) {
 		want             int
 	}{
 		{name: "a whole pass", want: all},
-		{name: "the rest of a pass", first: 1, want: 1},
+		{name: "the rest of a pass", first: 1, want: all - 1},
 		{name: "the client has the first message", seen: 1},
 		{name: "only a blocking read is left", kinds: follows},
 		{name: "a pattern", kinds: pattern, want: 1},
 		{name: "stored messages", expires: message.Never, want: 1},
-		{name: "no compression", lacksCompression: true, want: 1},
+		{name: "no compression", lacksCompression: true, want: all},
 		{name: "little room", room: 1, want: 1},
 	} {
 		f, pass := newRedisLoop(t), &fanoutPass{joins: true}
@@ -527,9 +527,9 @@ func TestFailedWriteEndsTheDeliveryOfDeferredMessages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		large := strings.Repeat("x", maxMerged)
-		f, c := newBlockedSubscriber(t, namespace.SlowDrop, plain{}, large, "fails", "a", "b")
+		f, c := newBlockedSubscriber(t, namespace.SlowDrop, positioned{}, large, "fails", "a", "b")
 		f.engine.fails[c.fd] = true
-		f.unblock(c)
+		f.engine.makeWritable(f.loop, c)
 		if n := f.g.Stats.Delivered.Load(); c.why != Failed || n > 3 {
 			t.Errorf("the reason is %q after %d deliveries, want %q after at most 3", c.why, n, Failed)
 		}

@@ -114,3 +114,30 @@ func TestNewConnectionInheritsNoUsedWindow(t *testing.T) {
 		t.Error("the next connection with the same index lacks its first window")
 	}
 }
+
+// libwebsockets ignores a ping that arrives before it has answered the previous one.
+func TestUnansweredPingIsRepeated(t *testing.T) {
+	t.Parallel()
+	const ping = "\x89\x08\x00\x00\x00\x00\x00\x00\x20\x00"
+	for _, tt := range []struct {
+		name   string
+		ponged uint64
+		now    time.Duration
+		want   string
+	}{
+		{"a recent ping", 4096, pingRepeatPause, ""},
+		{"an unanswered ping", 4096, pingRepeatPause + 1, ping},
+		{"an answered ping", 8192, pingRepeatPause + 1, ""},
+		{"a client that answers none", 4096, firstPongTimeout, ""},
+	} {
+		f := newRedisLoop(t)
+		c, k := f.dialWith(plainProtocol{}), link{written: 8192, pinged: 8192, ponged: tt.ponged, usesPongsUntil: firstPongTimeout}
+		c.flags |= isWebSocket
+		f.peers.SetOrigin(c, origin{hasProxyHeader: true})
+		k.ping(f.loop, c, tt.now)
+		f.turn()
+		if got := f.got[c.fd].String(); got != tt.want {
+			t.Errorf("%s: the client got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}

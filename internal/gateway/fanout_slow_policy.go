@@ -109,7 +109,7 @@ func (sp *slowPolicies) Intercept(l *loop, c *conn, s *subscription, pass *fanou
 	now := time.Since(l.start)
 	if isFirstInLine {
 		room := sp.measureRoom(l, c, now)
-		if room >= size || room > 0 && len(messages) == 1 {
+		if fitsWhole(size, room) || room > 0 && len(messages) == 1 {
 			sp.leaveRoom(c, room-size)
 			return false
 		}
@@ -127,6 +127,10 @@ func (sp *slowPolicies) Intercept(l *loop, c *conn, s *subscription, pass *fanou
 	l.memory.Update(c)
 	return true
 }
+
+// fitsWhole reports whether the frames of a pass fit into the room on a link. The frames of a full
+// pass exceed maxPassBytes by their envelopes, which is not worth splitting the pass.
+func fitsWhole(size, room int) bool { return room >= min(size, maxPassBytes) }
 
 // startDeferring returns the deferred messages of c. If there are none, the caller must add some.
 func (sp *slowPolicies) startDeferring(l *loop, c *conn, now time.Duration) *deferredMessages {
@@ -163,6 +167,10 @@ func (sp *slowPolicies) poll(l *loop) {
 					continue
 				}
 				w.messages.due = now + w.messages.pause(now)
+				if sp.linkOf(c).isSlow(now) {
+					// Slow clients must not take the little CPU time that is left.
+					w.messages.due += l.fanout.lag.At(now)
+				}
 				sp.Continue(l, c)
 				budget--
 			}
@@ -305,29 +313,53 @@ func skipOldest(l *loop, c *conn, q *deferredQueue) {
 	}
 }
 
-// sendNext is like sendOldest, but sends the whole oldest pass of q if its joined frames need
-// little more than the given room. Without compression, a link that could carry all messages might
-// never catch up.
+// sendNext is like sendOldest, but sends several messages of q's oldest pass in one piece if it
+// can. That takes much less CPU time.
 func sendNext(l *loop, c *conn, q *deferredQueue, room int) (size int) {
-	s, set, part := l.subs.BySet(c, q.ref), l.subs.Set(q.ref), q.parts[0]
-	isWhole := part.next == 0 && s.kinds&liveKinds != 0 && q.oldest().ID > s.seen
-	if !part.joins || !isWhole || q.stored > 0 {
-		return sendOldest(l, c, q)
-	}
-	f := l.fanout.Frames(l, part.fanoutPass, c.variantOf(s), set.channel)
-	all := l.fanout.Joined(l, c, set, part.fanoutPass, f)
-	if all == f || len(all.bytes) > room+slowBaseWindow {
+	s, part := l.subs.BySet(c, q.ref), q.parts[0]
+	isWanted := s.kinds&liveKinds != 0 && q.oldest().ID > s.seen
+	_, isPrefixed := l.g.encodings.at(s.encoding).(Prefixed)
+	sharesFrames := !isPrefixed && !part.hasDeltas()
+	if !isWanted || !sharesFrames || q.stored > 0 {
 		return sendOldest(l, c, q)
 	}
 
+	f, b, count := nextPiece(l, c, s, part, room)
 	l.sender.SetPosition(c, s, s.seen)
-	for range part.current {
+	for range count {
 		s.seen = q.pop(l, c).ID
 	}
-	l.g.Stats.Delivered.Add(int64(len(part.current)))
-	l.sender.SendFrames(l, c, all.bytes, 0, all)
+	l.g.Stats.Delivered.Add(int64(count))
+	l.sender.SendFrames(l, c, b, 0, f)
 	l.sender.ClearPosition()
-	return len(all.bytes)
+	return len(b)
+}
+
+// nextPiece returns the bytes b of the part's next messages, their number, and the shared frames
+// that contain b. The bytes exceed the given room only a little.
+func nextPiece(l *loop, c *conn, s *subscription, part deferredPart, room int) (f *frames, b []byte, count int) {
+	set := l.subs.Set(s.ref)
+	f = l.fanout.Frames(l, part.fanoutPass, c.variantOf(s), set.channel)
+
+	// Without compression, a link that could carry all messages might never catch up.
+	if part.next == 0 {
+		all := l.fanout.Joined(l, c, set, part.fanoutPass, f)
+		if all != f && len(all.bytes) <= room+slowBaseWindow {
+			return all, all.bytes, len(part.current)
+		}
+	}
+
+	// The other subscriptions need their turns.
+	if len(c.deferred().bySet) > 1 {
+		return f, f.frame(part.next), 1
+	}
+
+	from := f.starts[part.next]
+	end, _ := slices.BinarySearch(f.starts, from+room)
+	if end == len(f.starts) || fitsWhole(len(f.bytes)-from, room) {
+		return f, f.bytes[from:], len(f.starts) - part.next
+	}
+	return f, f.bytes[from:f.starts[end]], end - part.next
 }
 
 // sendOldest sends the oldest message of q, and returns its size on the wire in bytes. If that is a
