@@ -69,6 +69,7 @@ type Terminal struct {
 func (t *Terminal) Run(command ...string) string {
 	t.T.Helper()
 	c := exec.CommandContext(t.T.Context(), command[0], command[1:]...)
+	disableCacheFor(c)
 	c.Dir, c.Env = t.Dir, append(os.Environ(), t.Env...)
 	var stderr SyncBuffer
 	c.Stderr = &stderr

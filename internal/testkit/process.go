@@ -4,16 +4,20 @@ import (
 	"bufio"
 	"bytes"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"gopush/internal/testkit/testenv"
 )
 
 // RunToEnd runs a program to its end and returns what it printed.
 func RunToEnd(t *testing.T, cmd *exec.Cmd) string {
 	t.Helper()
+	disableCacheFor(cmd)
 	printed := new(SyncBuffer)
 	cmd.Stdout, cmd.Stderr = printed, printed
 	err := cmd.Start()
@@ -25,6 +29,14 @@ func RunToEnd(t *testing.T, cmd *exec.Cmd) string {
 		t.Fatalf("%v: %v\n%s", cmd, err, printed)
 	}
 	return printed.String()
+}
+
+// disableCacheFor keeps the result of the tests from being cached if cmd is another program than
+// gopush. The go command would not notice a change of the files that such a program reads.
+func disableCacheFor(cmd *exec.Cmd) {
+	if filepath.Base(cmd.Path) != "gopush" {
+		testenv.DisableCache()
+	}
 }
 
 // killLater kills cmd after a timeout, unless the caller stops the returned timer first. On a busy
@@ -45,6 +57,7 @@ type Process struct {
 // passed cmd to SetProcessGroup.
 func StartProcess(t *testing.T, cmd *exec.Cmd) *Process {
 	t.Helper()
+	disableCacheFor(cmd)
 	r := &Process{t: t, cmd: cmd, stderr: new(SyncBuffer)}
 	stdout, err := cmd.StdoutPipe()
 	cmd.Stderr = r.stderr
