@@ -75,7 +75,7 @@ const reasons = {
   token_malformed: "Token malformed", token_no_key: "Unknown signing key", token_signature: "Wrong signature", token_audience: "Wrong audience",
   token_issuer: "Wrong issuer", token_too_early: "Token not valid yet", token_wrong_kind: "Wrong kind of token", token_other_key: "Token of another key",
   token_other_user: "Token of another user", token_no_user: "Token without a user", token_withdrawn: "Signing key withdrawn", key_set_unavailable: "Signing keys not available",
-  token_refused: "Token expired or refused", token_missing: "No token sent", token_expired: "Token expired", not_allowed: "Not allowed by rules", key_unknown: "The key has no tokens", auth_failed: "Token check failed", resume_failed: "Store read failed", missed_message: "Had to resume", kicked: "Closed on request", draining: "The node was drained",
+  token_refused: "Token expired or refused", token_missing: "No token sent", token_expired: "Token expired", not_allowed: "Not allowed by rules", key_unknown: "The key has no tokens", auth_failed: "Token check failed", resume_failed: "Store read failed", missed_message: "Had to resume", kicked: "Closed on request", draining: "The node was stopped, drained or replaced",
   namespace_refused: "Not allowed by the namespace", user_revoked: "The user's tokens were revoked", backend_refused: "Refused by the backend", backend_failed: "The backend's hook failed", disconnected: "Disconnected by the backend",
   other_owner: "The key of another user", other_key_refused: "Another key of the request was refused",
   shutdown: "The node stopped", killed: "The node was killed", busy: "The node was busy", bad_command: "Invalid request", first_packet_timeout: "No request in time", tls_handshake_failed: "TLS failed",
