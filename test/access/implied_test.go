@@ -43,7 +43,7 @@ func TestKeyForJWTsClosesOtherKeysAlsoAfterARestart(t *testing.T) {
 func TestCheckConfigPredictsThatAnOpenClusterRejectsTheDefault(t *testing.T) {
 	t.Parallel()
 	cluster := slices.Concat(withSecret, []string{"--cluster.registry=store", "--store=redis", "--redis.allow-loss", "--redis.address", server.StartRedis(t).Addr})
-	testkit.StartNodeWith(t, t.TempDir(), []string{server.Released(t)}, slices.Concat(cluster, []string{"--node=old"})...)
+	testkit.StartNode(t, slices.Concat(cluster, []string{"--node=old", "--auth=none"})...)
 	check := func(more ...string) (stderr string, code int) {
 		_, stderr, code = testkit.RunCommand(t, "", slices.Concat([]string{"check-config", "--connect"}, cluster, more)...)
 		return stderr, code

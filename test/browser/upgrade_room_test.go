@@ -4,16 +4,14 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/server"
 )
 
-// A cluster of the latest release is upgraded and rolled back by the steps of the changelog, while
-// a crowded room is busy and live pages are open.
+// A cluster of the latest release is upgraded and rolled back with unchanged settings, while a
+// crowded room is busy and live pages are open.
 func TestUpgradeAndRollbackWithRoomAndPages(t *testing.T) {
 	released, current := server.Released(t), testkit.BinaryPath()
 	inFirstBrowser(t, func(t *testing.T, b *browser) {
@@ -21,23 +19,11 @@ func TestUpgradeAndRollbackWithRoomAndPages(t *testing.T) {
 		for _, store := range []string{"redis", "postgres"} {
 			t.Run(store, func(t *testing.T) {
 				u := startUpgrade(t, b, store, released)
-				u.openPage()
-
-				u.expectRefusal(current, `auth = "none"`)
-				u.configure(`auth = "none"`, "")
-				u.install(current)
-
-				u.openPage()
-				u.configure(`auth = "none"`, `send_interval = "100ms"`)
-				for _, m := range u.Members {
-					m.Reload("reloaded")
+				for _, binary := range []string{current, released} {
+					u.openPage()
+					u.install(binary)
+					u.crowd.awaitJoinedFrames()
 				}
-				u.crowd.awaitJoinedFrames()
-
-				u.expectRefusal(released, "send_interval")
-				u.configure(`auth = "none"`, "")
-				u.install(released)
-
 				u.endAndCheck()
 			})
 		}
@@ -48,7 +34,6 @@ func TestUpgradeAndRollbackWithRoomAndPages(t *testing.T) {
 type upgrade struct {
 	*testkit.Cluster
 	browser *browser
-	config  string // the path of the nodes' settings
 
 	crowd *crowd
 	// sdkClients use centrifuge-js in the browser. They reach the room through the balancer.
@@ -67,13 +52,13 @@ type upgradePage struct {
 
 // startUpgrade starts the nodes with the given binary, fills the room, and begins to push.
 func startUpgrade(t *testing.T, b *browser, store, binary string) *upgrade {
-	u := &upgrade{browser: b, config: filepath.Join(t.TempDir(), "gopush.toml")}
-	cfg := testkit.ClusterConfig{Idle: true, Config: u.config, Registry: func(*testkit.Cluster) string { return "store" }}
+	u, file := &upgrade{browser: b}, filepath.Join(t.TempDir(), "gopush.toml")
+	testkit.WriteFile(t, file, fmt.Appendf(nil, upgradeSettings, testkit.ClusterSecret, sdkSecret))
+	cfg := testkit.ClusterConfig{Idle: true, Config: file, Registry: func(*testkit.Cluster) string { return "store" }}
 	if store == "postgres" {
 		cfg.Postgres = server.SharedPostgres(t)
 	}
 	u.Cluster = testkit.NewCluster(t, cfg)
-	u.configure("", "")
 	for _, m := range u.Members {
 		m.Binary = binary
 	}
@@ -90,10 +75,7 @@ func startUpgrade(t *testing.T, b *browser, store, binary string) *upgrade {
 	return u
 }
 
-// configure writes the settings of the nodes, with one further line at the top, and one in the
-// room's namespace.
-func (u *upgrade) configure(top, room string) {
-	const settings = `%s
+const upgradeSettings = `auth = "none"
 cluster.secret = %q
 jwt.hmac_secret = %q
 drain_rate = 200
@@ -101,27 +83,16 @@ drain_rate = 200
 [[namespace]]
 prefix = "room:"
 subscribe = "users"
-%s
+send_interval = "100ms"
 `
-	testkit.WriteFile(u.T, u.config, fmt.Appendf(nil, settings, top, testkit.ClusterSecret, sdkSecret, room))
-}
 
 // checkConfig lets binary check the settings of m and the store, and returns its output.
 func (u *upgrade) checkConfig(binary string, m *testkit.Member) (string, error) {
-	// The test kit adds this flag if the settings lack auth.
-	flags := slices.DeleteFunc(slices.Clone(m.Cmd.Args[2:]), func(flag string) bool { return flag == "--auth=none" })
-	cmd := exec.CommandContext(testkit.TimeoutContext(u.T), binary, append([]string{"check-config", "--connect"}, flags...)...)
+	args := append([]string{"check-config", "--connect"}, m.Cmd.Args[2:]...)
+	cmd := exec.CommandContext(testkit.TimeoutContext(u.T), binary, args...)
 	cmd.Env = m.Cmd.Env
 	output, err := cmd.CombinedOutput()
 	return string(output), err
-}
-
-// expectRefusal checks that binary refuses the current settings with the given advice.
-func (u *upgrade) expectRefusal(binary, advice string) {
-	u.T.Helper()
-	if output, err := u.checkConfig(binary, u.Members[0]); err == nil || !strings.Contains(output, advice) {
-		u.T.Fatalf("check-config ends with %v, want a refusal with %q:\n%s", err, advice, output)
-	}
 }
 
 // install restarts one node after another with binary. The browser's clients always use the node

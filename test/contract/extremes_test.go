@@ -40,14 +40,14 @@ func TestWhateverWasAcceptedCanBeRead(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for _, tt := range []struct {
-		name        string
-		store       storeKind
-		isOfRelease bool // the latest release stores the values
+		name    string
+		store   storeKind
+		release string // if not empty, this version stores the values
 	}{
-		{"embedded", onDisk, false},
-		{"release", onDisk, true},
-		{"redis", inRedis, false},
-		{"postgres", inSlowPostgres, false},
+		{"embedded", onDisk, ""},
+		{"release", onDisk, "0.13.0"}, // This is the last version that stored deeper JSON as JSON.
+		{"redis", inRedis, ""},
+		{"postgres", inSlowPostgres, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := settings{
@@ -55,13 +55,13 @@ func TestWhateverWasAcceptedCanBeRead(t *testing.T) {
 				lines:      personalSetting + "\nhooks.include_meta = true\nmax_devices_per_user = 100",
 				namespaces: fmt.Sprintf("[[namespace]]\nprefix = %q\npublish = \"users\"\n", personalPrefix),
 			}
-			if tt.isOfRelease {
-				s.binary = server.Released(t)
+			if tt.release != "" {
+				s.binary = server.Release(t, tt.release)
 			}
 			w := startSite(t, s)
 			x := &extremes{cell: &cell{t: t, site: w}, random: rand.New(rand.NewPCG(testenv.Seed(t), 0))}
 			rooms := x.fillRooms()
-			if tt.isOfRelease {
+			if tt.release != "" {
 				if err := w.node.Stop(); err != nil {
 					t.Fatal(err)
 				}

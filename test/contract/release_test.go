@@ -53,9 +53,6 @@ func TestTableOfAccessEqualsThatOfTheRelease(t *testing.T) {
 				if p.Protocol == contract.Pusher || strings.HasSuffix(p.Name, "-listed") {
 					continue // Pusher has no namespaces, and the visitors cover the lists of keys.
 				}
-				if strings.HasSuffix(p.Name, "-allowed") {
-					continue // Version 0.13.0 ignores the claim allow.
-				}
 				t.Run(p.Name, func(t *testing.T) {
 					t.Parallel()
 					compareAccess(&cell{t: t, path: p, site: before}, &cell{t: t, path: p, site: now}, prefixes)

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The texts are those that 0.13.0 sends and expects.
+// The texts are those that released nodes send and expect.
 func TestRefusalCarriesTheStandingOfItsSender(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
