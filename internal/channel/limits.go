@@ -10,8 +10,8 @@ import (
 // limits contains the settings against which pushes and subscribers are checked. The atomic fields
 // may be reloaded while the hub runs.
 type limits struct {
-	reservedKey string                 // Config.ReservedKey; never changes
-	checkKey    func(key string) error // Config.CheckKey; never changes
+	reservedKey string                            // Config.ReservedKey; never changes
+	checkKey    func(key string) (Counter, error) // Config.CheckKey; never changes
 
 	maxKeyBytes     atomic.Int64 // the setting max_key_bytes
 	maxMessageBytes atomic.Int64 // the setting max_message_bytes
@@ -26,7 +26,14 @@ func (h *Hub) SetLimits(maxKeyBytes, maxMessageBytes, maxSubscribersPerKey int) 
 	h.limits.maxSubscribers.Store(int64(maxSubscribersPerKey))
 }
 
-func (l *limits) checkPush(p *message.Push) error {
+// admit returns an error if the push exceeds a limit. It also sets the push's counter, so that the
+// key's namespace is looked up only once.
+func (l *limits) admit(pending *pendingPush) error {
+	var keyErr error
+	p := pending.push
+	if l.checkKey != nil && pending.stream == nil { // With a stream, its request has set the counter.
+		pending.counter, keyErr = l.checkKey(p.Key)
+	}
 	if p.ByNode {
 		return nil // The limits are for backends and clients.
 	}
@@ -34,10 +41,8 @@ func (l *limits) checkPush(p *message.Push) error {
 	if err := message.CheckKey(p.Key, int(l.maxKeyBytes.Load())); err != nil {
 		return err
 	}
-	if l.checkKey != nil && !isForStream(p) {
-		if err := l.checkKey(p.Key); err != nil {
-			return err
-		}
+	if keyErr != nil && !isForStream(p) {
+		return keyErr
 	}
 	if p.Key == l.reservedKey {
 		return fmt.Errorf("%w: only nodes may push to %s while events are on", message.ErrKey, p.Key)

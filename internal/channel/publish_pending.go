@@ -16,6 +16,7 @@ type pendingPush struct {
 	id        int64           // message ID; 0 until it is assigned
 	wakeAfter time.Duration   // the time until the message's deadline, or 0 if it has none
 	stream    *streamRequest  // nil unless Streams.Prepare has made the push
+	counter   Counter         // from Config.CheckKey; may be nil
 	// queueArray is the backing array of the channel's queue while that holds only this push.
 	queueArray [1]*pendingPush
 	// isForPatternsOnly marks an unstored message whose ID may be out of order, because the key had

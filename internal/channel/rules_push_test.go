@@ -77,11 +77,11 @@ func TestWhichPushesAreRefused(t *testing.T) {
 	errClosed := errors.New("the key accepts no pushes")
 	var l limits
 	l.reservedKey = "reserved"
-	l.checkKey = func(key string) error {
+	l.checkKey = func(key string) (Counter, error) {
 		if key == "closed" {
-			return errClosed
+			return nil, errClosed
 		}
-		return nil
+		return nil, nil
 	}
 	l.maxKeyBytes.Store(10)
 	l.maxMessageBytes.Store(1 << 20)
@@ -107,8 +107,8 @@ func TestWhichPushesAreRefused(t *testing.T) {
 		{"an edit", editOf(12), nil},
 		{"an edit that was not prepared", pushWith(&message.Meta{First: 12}), message.ErrVersion},
 	} {
-		if err := l.checkPush(&c.push); !errors.Is(err, c.want) {
-			t.Errorf("%s: checkPush returns %v, want %v", c.name, err, c.want)
+		if err := l.admit(&pendingPush{push: &c.push}); !errors.Is(err, c.want) {
+			t.Errorf("%s: admit returns %v, want %v", c.name, err, c.want)
 		}
 	}
 }

@@ -45,6 +45,9 @@ type Stats struct {
 	lastFailure atomic.Pointer[error]
 }
 
+// A Counter counts those pushes of some keys that Stats.Pushed counts. It must not block.
+type Counter = interface{ Inc() }
+
 // LastFailure returns the error of the last push that was counted in Failed or Unknown, or nil.
 func (s *Stats) LastFailure() error {
 	if err := s.lastFailure.Load(); err != nil {

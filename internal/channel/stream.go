@@ -46,7 +46,7 @@ type streamRequest struct {
 
 // startStreamRequest starts p, whose push is a message.StreamRequest.
 func (h *Hub) startStreamRequest(p *pendingPush) (touched SinkSet) {
-	err := h.limits.checkPush(p.push)
+	err := h.limits.admit(p)
 	if err == nil && h.features.Streams == nil {
 		err = errNoStreams
 	}

@@ -8,14 +8,8 @@ type Counter interface {
 
 // Counters counts the traffic of one namespace. The methods of a nil *Counters do nothing.
 type Counters struct {
-	Pushes, Deliveries, Drops Counter
-}
-
-// CountPush counts an accepted push.
-func (c *Counters) CountPush() {
-	if c != nil {
-		c.Pushes.Inc()
-	}
+	Pushes            interface{ Inc() } // the type of channel.Counter, so that it needs no conversion
+	Deliveries, Drops Counter
 }
 
 // CountDeliveries counts n messages that were sent to subscribers.

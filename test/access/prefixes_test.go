@@ -237,3 +237,12 @@ func TestMetricsShowWhoCausesTheLoad(t *testing.T) {
 	s.reload("", "configuration reloaded")
 	expect(map[string]string{`api_key_requests_total{name="billing"}`: "", `api_key_requests_total{name="ops"}`: "2"})
 }
+
+// Version 0.14.0 also knew such an API key by the name that sorts last.
+func TestSharedSecretKeepsItsName(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--api-keys", "web:"+billingSecret+",jobs:"+billingSecret)
+	p := testkit.Dial(t, n.Admin[0])
+	p.Send(testkit.EncodeCommand("AUTH", "web", billingSecret))
+	p.Expect("+OK\r\n")
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // The settings personal and require_owner refuse a key that names no user. The usual cause of such
@@ -18,8 +19,10 @@ const noOwnerText = "its namespace sets personal or require_owner, so the key mu
 
 // LacksOwner reports whether the setting personal or require_owner refuses key. It does not
 // allocate.
-func (a *Access) LacksOwner(key string) bool {
-	if policy := a.Namespaces.For(key); !policy.RequiresOwner && !policy.IsPersonal {
+func (a *Access) LacksOwner(key string) bool { return a.lacksOwner(key, a.Namespaces.For(key)) }
+
+func (a *Access) lacksOwner(key string, policy *namespace.Policy) bool {
+	if !policy.RequiresOwner && !policy.IsPersonal {
 		return false
 	}
 	if owner, isPersonal := a.personalOwner(key); isPersonal {
@@ -44,8 +47,11 @@ func (a *Access) Refusal(key string, v Verdict) error {
 
 // CheckOwner returns the error for a backend that writes to a key which lacks its owner, and nil
 // for other keys. The error wraps message.ErrKey.
-func (a *Access) CheckOwner(key string) error {
-	if a.LacksOwner(key) {
+func (a *Access) CheckOwner(key string) error { return a.CheckOwnerWith(key, a.Namespaces.For(key)) }
+
+// CheckOwnerWith is like CheckOwner, for a caller that already has the policy of key.
+func (a *Access) CheckOwnerWith(key string, policy *namespace.Policy) error {
+	if a.lacksOwner(key, policy) {
 		return fmt.Errorf("%w: %q has no owner: %s", message.ErrKey, key, noOwnerText)
 	}
 	return nil
