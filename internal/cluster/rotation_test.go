@@ -13,9 +13,9 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-func digestsOf(clusterSecret, apiKeys string) link.Digests {
+func digestsOf(secret, oldSecret, apiKeys string) link.Digests {
 	links := new(link.Links)
-	links.SetSecrets([]byte(clusterSecret), nil)
+	links.SetSecrets([]byte(secret), []byte(oldSecret))
 	return links.Digests(map[string]string{"api_keys": apiKeys, "jwt": "the same everywhere"})
 }
 
@@ -24,9 +24,12 @@ func TestMissedRotationIsReportedAfterAMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var output bytes.Buffer
 		var r rotations
-		log, began, own := slog.New(slog.NewTextHandler(&output, nil)), time.Now(), digestsOf("s", "new")
+		log, began, own := slog.New(slog.NewTextHandler(&output, nil)), time.Now(), digestsOf("new", "old", "new")
 		others := map[string]link.Digests{
-			"reloaded": own, "stale": digestsOf("s", "leaked"), "old-version": nil, "other-secret": digestsOf("t", "leaked"),
+			"reloaded":     digestsOf("new", "", "new"),
+			"stale":        digestsOf("old", "", "leaked"), // It has missed the new cluster.secret too.
+			"old-version":  nil,
+			"other-secret": digestsOf("other", "", "new"),
 		}
 		checkFor := func(d time.Duration) []MissedRotation {
 			for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
