@@ -15,7 +15,7 @@ import (
 //	NAME RIGHT... [prefix=PREFIX...] secret=SECRET its own rights
 //
 // A text has the second form if a space or tab comes before any colon. Version 0.14.0 refuses
-// exactly those texts, so a rollback cannot give such an API key full access.
+// those texts, so a rollback cannot give such an API key full access.
 
 const (
 	prefixLabel     = "prefix="
@@ -49,6 +49,10 @@ func (k *APIKey) UnmarshalText(text []byte) error {
 	if name == "" || strings.ContainsAny(name, `"'`) || secret == "" {
 		return errAPIKey
 	}
+	// A line that was copied from a web page must not get full access.
+	if words := strings.Fields(name); len(words) > 1 && slices.ContainsFunc(words, isKeyword) {
+		return errors.New("the words of the API key are separated by no-break spaces or similar characters; type ordinary spaces")
+	}
 	*k = APIKey{Name: name, Secret: secret}
 	return nil
 }
@@ -69,7 +73,7 @@ func parseOwnRights(words []string) (APIKey, error) {
 	key := APIKey{Name: words[0]}
 	for i, word := range words[1:] {
 		if err := key.addWord(word); err != nil {
-			return APIKey{}, fmt.Errorf("%s: word %d %w", describeOwner(words), i+2, err)
+			return APIKey{}, fmt.Errorf("%sword %d %w", describeOwner(words), i+2, err)
 		}
 	}
 
@@ -77,7 +81,7 @@ func parseOwnRights(words []string) (APIKey, error) {
 		return APIKey{}, errors.New("the API key does not end with secret=SECRET; write " + ownRightsForm + " on one line, without commas")
 	}
 	if key.Rights == nil {
-		return APIKey{}, fmt.Errorf("%s has no rights; write push, read or both after its name", describeOwner(words))
+		return APIKey{}, fmt.Errorf("%sthere are no permissions; write push, read or both after the name", describeOwner(words))
 	}
 	if slices.Contains(key.Rights, readRight) && slices.Contains(key.Rights, pushRight) {
 		key.Rights = []string{readRight, pushRight}
@@ -92,16 +96,16 @@ func isKeyword(word string) bool {
 	return isRight || strings.HasPrefix(word, prefixLabel) || strings.HasPrefix(word, credentialLabel)
 }
 
-// describeOwner returns the subject of an error about the words of an API key. It includes the
-// first word only if that is surely no secret.
+// describeOwner returns the beginning of an error about the words of an API key. It is empty
+// unless the first word is surely no secret.
 func describeOwner(words []string) string {
 	for _, word := range words {
 		secret, isSecret := strings.CutPrefix(word, credentialLabel)
 		if isSecret && len(secret) > len(words[0]) && plainName.MatchString(words[0]) && !plainName.MatchString(secret) {
-			return "the API key " + words[0]
+			return "the API key " + words[0] + ": "
 		}
 	}
-	return "the API key"
+	return ""
 }
 
 // addWord applies a word that follows the name. The error continues a sentence about that word.

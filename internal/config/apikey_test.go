@@ -38,28 +38,29 @@ func TestAPIKeysWithTheirOwnRights(t *testing.T) {
 func TestMistakesInAnAPIKeyNameTheLineAndNoSecret(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"billing admin secret=S":                  "the API key billing: word 2 is admin",
-		"billing write secret=S":                  "word 2 is none of push, read",
-		"billing push S":                          "word 3 is none of push, read",
-		"billing push prefix = a: secret=S":       "word 3 is none of push, read",
-		"billing prefix=a: secret=S":              "has no rights",
-		"billing push prefix=a:":                  "does not end with secret=",
-		"billing push secret= S":                  "word 3 has no secret",
-		"billing push secret=S prefix=a:":         "word 4 follows secret=",
-		"billing push secret=S # a comment":       "word 4 follows secret=",
-		"billing push,read secret=S":              "word 2 contains a comma",
-		"billing push prefix=a:,b: secret=S":      "word 3 contains a comma",
-		"billing push secret=S,S":                 "word 3 contains a comma",
-		"billing push prefix= secret=S":           "word 3 has no prefix",
-		"billing push prefix=$ secret=S":          "$gopush:",
-		"billing push prefix=$gopush:ev secret=S": "$gopush:",
-		"billing push prefix=a:* secret=S":        "no wildcards",
-		`billing push prefix="a:" secret=S`:       "quotation marks",
-		"billing push prefix=a\x01 secret=S":      "control characters",
-		"push read secret=S":                      "has no name",
-		`"billing" push secret=S`:                 "quotation marks",
-		"S write secret=billing":                  "the API key: word 2",
-		"billing service:S":                       "an API key is NAME:SECRET, or",
+		"billing admin secret=S":                         "the API key billing: word 2 is admin",
+		"billing write secret=S":                         "word 2 is none of push, read",
+		"billing push S":                                 "word 3 is none of push, read",
+		"billing push prefix = a: secret=S":              "word 3 is none of push, read",
+		"billing prefix=a: secret=S":                     "there are no permissions",
+		"billing push prefix=a:":                         "does not end with secret=",
+		"billing push secret= S":                         "word 3 has no secret",
+		"billing push secret=S prefix=a:":                "word 4 follows secret=",
+		"billing push secret=S # a comment":              "word 4 follows secret=",
+		"billing push,read secret=S":                     "word 2 contains a comma",
+		"billing push prefix=a:,b: secret=S":             "word 3 contains a comma",
+		"billing push secret=S,S":                        "word 3 contains a comma",
+		"billing push prefix= secret=S":                  "word 3 has no prefix",
+		"billing push prefix=$ secret=S":                 "$gopush:",
+		"billing push prefix=$gopush:ev secret=S":        "$gopush:",
+		"billing push prefix=a:* secret=S":               "no wildcards",
+		`billing push prefix="a:" secret=S`:              "quotation marks",
+		"billing push prefix=a\x01 secret=S":             "control characters",
+		"push read secret=S":                             "has no name",
+		`"billing" push secret=S`:                        "quotation marks",
+		"S write secret=billing":                         ": word 2 is none",
+		"billing\u00a0push\u00a0prefix=a:\u00a0secret=S": "no-break spaces",
+		"billing service:S":                              "an API key is NAME:SECRET, or",
 	} {
 		file := writeFile(t, "keys", "# services\n"+strings.ReplaceAll(line, "S", serviceSecret))
 		_, err := config.Load([]string{"--api-keys-file", file}, nil)
@@ -136,7 +137,11 @@ func FuzzAPIKey(f *testing.F) {
 		err := key.UnmarshalText([]byte(text))
 
 		name, secret, _ := strings.Cut(strings.TrimSpace(text), ":")
-		if name != "" && !strings.ContainsAny(name, " \t\"'") && secret != "" {
+		isReleasedForm := name != "" && !strings.ContainsAny(name, " \t\"'") && secret != ""
+		if isReleasedForm && err != nil && len(strings.Fields(name)) > 1 {
+			return // A name never could have spaces, although only some kinds were refused.
+		}
+		if isReleasedForm {
 			if want := (config.APIKey{Name: name, Secret: secret}); err != nil || !cmp.Equal(key, want) {
 				t.Fatalf("%q has changed its meaning: %v, %v", text, key, err)
 			}

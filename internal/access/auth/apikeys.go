@@ -114,8 +114,8 @@ func (k *APIKey) Covers(key string) bool {
 
 // CheckRight returns an error that names the cause, unless k has the given right for all keys.
 func (k *APIKey) CheckRight(right string) error {
-	if err := k.CheckRightForOwnKeys(right); err != nil {
-		return err
+	if !k.has(right) {
+		return k.lackOf(right)
 	}
 	if k.IsLimited() {
 		return fmt.Errorf("%s, but this request needs an API key without prefixes", k.describeLimit())
@@ -125,22 +125,33 @@ func (k *APIKey) CheckRight(right string) error {
 
 // CheckKey returns an error that names the cause, unless k has the given right for key.
 func (k *APIKey) CheckKey(right, key string) error {
-	if err := k.CheckRightForOwnKeys(right); err != nil {
-		return err
+	switch {
+	case !k.has(right):
+		return k.lackOf(right)
+	case k.Covers(key):
+		return nil
+	case key == "":
+		return fmt.Errorf("%s, so the request must specify one of them", k.describeLimit())
+	case k.Covers(key + "#"):
+		return fmt.Errorf("%s, so it cannot use the key %.100q; in a URL, write # as %%23", k.describeLimit(), key)
 	}
-	if !k.Covers(key) {
-		return fmt.Errorf("%s, so it cannot use the key %.100q", k.describeLimit(), key)
-	}
-	return nil
+	return fmt.Errorf("%s, so it cannot use the key %.100q", k.describeLimit(), key)
 }
 
 // CheckRightForOwnKeys is like CheckRight, but ignores the prefixes. It admits a request whose keys
 // are not known yet. The caller must call CheckKey for each of them later.
 func (k *APIKey) CheckRightForOwnKeys(right string) error {
-	if slices.Contains(k.Rights, right) || right == AnyRight {
-		return nil
+	if !k.has(right) {
+		return k.lackOf(right)
 	}
-	advice := "give it that right in api_keys"
+	return nil
+}
+
+func (k *APIKey) has(right string) bool { return slices.Contains(k.Rights, right) || right == AnyRight }
+
+// lackOf returns the error for a right that k does not have.
+func (k *APIKey) lackOf(right string) error {
+	advice := "list that permission on its line in api_keys"
 	if right == Admin {
 		advice = "use an API key with full access, which is written as NAME:SECRET in api_keys"
 	}

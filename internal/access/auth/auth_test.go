@@ -73,6 +73,9 @@ func TestLimitedAPIKeyHasItsRightsOnlyForItsOwnKeys(t *testing.T) {
 			t.Errorf("CheckRight(%q) admits an API key with prefixes", right)
 		}
 	}
+	if err := key.CheckKey(auth.Push, "inbox:billing"); err == nil || !strings.Contains(err.Error(), "write # as %23") {
+		t.Errorf("CheckKey of a key that was cut off = %v, want advice about the #", err)
+	}
 	for name, isOwn := range map[string]bool{
 		"billing:": true, "billing:1": true, "inbox:billing#ada": true,
 		"": false, "billing": false, "Billing:1": false, "$billing:1": false, "a:billing:1": false, "inbox:billing": false,

@@ -83,7 +83,7 @@ func TestOwnershipRulesNameThePersonalPrefix(t *testing.T) {
 
 func TestMissingRightNamesTheSettingsThatGiveIt(t *testing.T) {
 	t.Parallel()
-	for right, want := range map[string]string{auth.Push: "that right in api_keys", auth.Admin: "NAME:SECRET in api_keys"} {
+	for right, want := range map[string]string{auth.Push: "its line in api_keys", auth.Admin: "NAME:SECRET in api_keys"} {
 		if err := new(auth.APIKey).CheckRight(right); err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("CheckRight(%q) = %v, want the %s", right, err, want)
 		}
