@@ -22,7 +22,7 @@ import (
 // gone because:
 //
 //	Cause                                 The key's IDs were at most
-//	Redis was emptied                     dataHistory.created
+//	Redis was emptied                     dataHistory.created, unless they were ahead of the clock
 //	a full Redis has evicted the record   dataHistory.evictedUpTo
 //	the record has expired                the current time minus retention
 //
