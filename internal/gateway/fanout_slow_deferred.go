@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/gateway/budget"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // deferredMessages holds the messages that wait for room on a connection's link. They are outside
@@ -35,6 +36,8 @@ type deferredQueue struct {
 	stored int            // number of stored messages
 	// hasSkippedStored means that a stored message was skipped, and its successor is still here.
 	hasSkippedStored bool
+
+	counters *namespace.Counters // may be nil
 }
 
 // deferredPart is the rest of a fan-out pass, from the message with the index "next".

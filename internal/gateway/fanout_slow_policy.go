@@ -116,7 +116,7 @@ func (sp *slowPolicies) Intercept(l *loop, c *conn, s *subscription, pass *fanou
 	}
 
 	if q == nil {
-		q = &deferredQueue{slowRules: rules, ref: s.ref}
+		q = &deferredQueue{slowRules: rules, ref: s.ref, counters: policy.Counters}
 	}
 	s.seen = before
 	sp.startDeferring(l, c, now).push(l, q, deferredPart{pass.lastingCopy(now), first})
@@ -304,6 +304,7 @@ func (q *deferredQueue) fateOfOldest(now time.Duration, isSlow bool, bytes, limi
 func skipOldest(l *loop, c *conn, q *deferredQueue) {
 	m := q.pop(l, c)
 	l.g.Stats.DroppedSlow.Add(1)
+	q.counters.CountDrop()
 	c.reportFlags |= hasSkipped
 
 	// The position must not pass a stored message until the client has its successor.
@@ -330,6 +331,7 @@ func sendNext(l *loop, c *conn, q *deferredQueue, room int) (size int) {
 		s.seen = q.pop(l, c).ID
 	}
 	l.g.Stats.Delivered.Add(int64(count))
+	q.counters.CountDeliveries(int64(count))
 	l.sender.SendFrames(l, c, b, 0, f)
 	l.sender.ClearPosition()
 	return len(b)
@@ -391,6 +393,7 @@ func sendOldest(l *loop, c *conn, q *deferredQueue) (size int) {
 		s.seen = m.ID
 	}
 	l.g.Stats.Delivered.Add(1)
+	q.counters.CountDeliveries(1)
 	l.views.SetBase(c, s.ref, m)
 	l.sender.SetPosition(c, s, before)
 	l.sender.SendFrames(l, c, b, counted, f)
