@@ -24,7 +24,7 @@ func consoleCluster(t *testing.T, b *browser) {
 	p.insertText("client-of-n2")
 	p.press("Enter")
 	p.awaitText(".why h2", "Delivered")
-	p.awaitText(".steps", "n2), acknowledged")
+	p.awaitText(".steps", "n2); sent at an unrecorded time, acknowledged")
 
 	p.press("/")
 	p.insertText("cliend-of-n2")

@@ -273,15 +273,16 @@ func consoleClickDuringRefresh(t *testing.T, b *browser) {
 	p := b.openConsoleTab(t, n.AdminURL("/#/key/k"))
 	p.evaluate(`{
 		const send = fetch;
-		var held = Promise.withResolvers(), sent = 0, answered = 0;
+		var held = Promise.withResolvers(), sent = 0, answered = 0, hasActed = false;
 		window.fetch = async (url, options) => {
-			if (options.method === "GET" && document.querySelector("main[aria-busy]")) {
+			hasActed ||= options.method === "DELETE";
+			if (options.method === "GET" && hasActed && !url.endsWith("/live")) {
 				sent++;
 				await held.promise;
 				const response = await send(url, {...options, signal: null});
 				const value = await response.text();
 				answered++;
-				return {ok: true, text: async () => value};
+				return {ok: true, headers: response.headers, text: async () => value};
 			}
 			return send(url, options);
 		};
