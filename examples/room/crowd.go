@@ -13,8 +13,14 @@ import (
 // Together they write 20 comments a second, and bid once a second.
 func startCrowd(ctx context.Context, a *auction, nodeAddr string, size int) {
 	randomGuest := func() string { return fmt.Sprint("Guest ", 1+rand.N(size)) }
+	viewer := client.Config{
+		Addr: nodeAddr, Key: "price:1",
+		// Without these, each viewer would write to the log when the node is killed.
+		OnDisconnect: func(error, time.Duration) {},
+		OnGap:        func(client.Gap) {},
+	}
 	for range size {
-		go client.Subscribe(ctx, client.Config{Addr: nodeAddr, Key: "price:1"}, func(client.Message) error { return nil })
+		go client.Subscribe(ctx, viewer, func(client.Message) error { return nil })
 	}
 
 	go repeat(ctx, time.Second, func(context.Context) error {

@@ -69,6 +69,7 @@ func TestRoomExampleTellsTheTruth(t *testing.T) {
 		"first request": roomRetriesFirstRequest,
 		"bids":          roomKeepsFocusAndAmount,
 		"reader":        roomLeavesReaderAlone,
+		"gap":           roomReportsGap,
 	} {
 		t.Run(name, func(t *testing.T) {
 			forEachBrowser(t, func(t *testing.T, b *browser) { test(t, b, newTestRoom(t, program)) })
@@ -237,6 +238,20 @@ func roomKeepsFocusAndAmount(t *testing.T, b *browser, r *testRoom) {
 	p.awaitList("#price", "€21,000")
 	p.expectNoOverflow("#lot, #lot .row, #raises button")
 	p.expectNoErrors()
+}
+
+func roomReportsGap(t *testing.T, b *browser, r *testRoom) {
+	r.bid("Ben", 130)
+	p := b.enterRoom(t, r.network.url, "")
+	p.awaitList("#bids li, #gap:not([hidden])", "Ben €130")
+
+	r.network.node.Cut()
+	p.awaitText("#notice", "No connection")
+	mustSend(t, "POST", r.admin+"/v1/push/bids:1", `{"user":"Cleo","amount":135,"time":1}`)
+	mustSend(t, "DELETE", r.admin+"/v1/keys/bids:1/messages", "")
+	r.bid("Ada", 140)
+	r.network.node.Release()
+	p.awaitList("#price, #bids li, #gap:not([hidden])", "€140", "Ada €140", "Some earlier bids are no longer stored.")
 }
 
 func roomLeavesReaderAlone(t *testing.T, b *browser, r *testRoom) {
