@@ -119,3 +119,26 @@ func TestReconnectWaitsForRetryAfterHeader(t *testing.T) {
 		})
 	}
 }
+
+// A busy node, or a proxy whose node restarts, is no reason to doubt the address.
+func TestRefusedHandshakeBlamesOnlyAWrongAddress(t *testing.T) {
+	t.Parallel()
+	for status, isWrongAddress := range map[int]bool{200: true, 404: true, 429: false, 502: false, 503: false, 504: false} {
+		t.Run(fmt.Sprint(status), func(t *testing.T) {
+			t.Parallel()
+			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(status)
+			}))
+			t.Cleanup(server.Close)
+			addr := strings.Replace(server.URL, "http:", "ws:", 1)
+			_, err := firstDisconnect(t, client.Config{Addr: addr, Key: "k", After: "0", Backoff: noPause})
+			text := fmt.Sprint(err)
+			if !strings.Contains(text, fmt.Sprint("HTTP status ", status)) {
+				t.Errorf("the error %q lacks the status", text)
+			}
+			if got := strings.Contains(text, "another server"); got != isWrongAddress {
+				t.Errorf("the error %q blames the address: %v, want %v", text, got, isWrongAddress)
+			}
+		})
+	}
+}
