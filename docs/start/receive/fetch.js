@@ -14,7 +14,7 @@ async function subscribe({
       const response = await fetch(`${url}/v1/sub/${encodeURIComponent(key)}?after=${last}`, {
         headers: { Authorization: `Bearer ${token}` }, signal: dead.signal,
       });
-      if (response.status === 403) return onRefused(await response.text());
+      if (response.status === 400 || response.status === 403) return onRefused(await response.text());
       if (!response.ok) throw new Error(await response.text());
       const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
       for (let text = ""; ;) {
