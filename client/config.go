@@ -80,7 +80,7 @@ type Config struct {
 	OnConnect func(after string)
 	// OnDisconnect is called when a connection was lost or could not be made. It receives the
 	// reason and the pause before the next attempt. If it is nil, each reason is logged with
-	// log/slog, at most once a minute.
+	// log/slog, at most once a minute for all subscriptions of the process.
 	OnDisconnect func(err error, pause time.Duration)
 	// OnGap is called once for each gap. A gap consists of stored messages that expired or were
 	// deleted before this client received them. If OnGap is nil, each gap is logged, except the one
@@ -89,7 +89,7 @@ type Config struct {
 
 	// OnAckError is called when an acknowledgement for Device has failed. Subscribe tries again, unless
 	// the server has refused it or Subscribe is returning. Unlike the other hooks, OnAckError may run
-	// on another goroutine. If it is nil, each cause is logged, at most once a minute.
+	// on another goroutine. If it is nil, causes are logged as for OnDisconnect.
 	OnAckError func(error)
 }
 

@@ -22,12 +22,14 @@ func (s *subscription) logGap(gap Gap) {
 		"key", s.cfg.Key, "after", gap.After, "from", gap.From)
 }
 
+// All subscriptions share these limits, because a process may have thousands that fail together.
+var disconnectCauses, ackCauses pace.Causes
+
 // newDisconnectLog returns the default of Config.OnDisconnect.
 func newDisconnectLog(key string) func(error, time.Duration) {
-	var causes pace.Causes
 	return func(err error, _ time.Duration) {
 		isRenewal := errors.Is(err, ErrToken) // Subscribe returns if the new token is refused too.
-		if !isRenewal && causes.Allow(err.Error()) {
+		if !isRenewal && disconnectCauses.Allow(rootCause(err)) {
 			slog.Warn("gopush: the subscription is interrupted, and will try again", "key", key, "err", err)
 		}
 	}
@@ -35,11 +37,18 @@ func newDisconnectLog(key string) func(error, time.Duration) {
 
 // newAckErrorLog returns the default of Config.OnAckError.
 func newAckErrorLog(key string) func(error) {
-	var causes pace.Causes
 	return func(err error) {
-		cause := errors.Unwrap(err) // The outer error only adds the message's ID.
-		if causes.Allow(cause.Error()) {
+		if ackCauses.Allow(rootCause(err)) {
 			slog.Warn("gopush: an acknowledgement has failed, so the device may get messages again", "key", key, "err", err)
 		}
 	}
+}
+
+// rootCause returns the text of the innermost error. The outer ones add addresses and IDs, which do
+// not tell two causes apart.
+func rootCause(err error) string {
+	if inner := errors.Unwrap(err); inner != nil {
+		return rootCause(inner)
+	}
+	return err.Error()
 }

@@ -104,6 +104,17 @@ func nodeIsUnreachable(s *scene) {
 	s.start()
 }
 
+func nodeOfManyKeysIsUnreachable(s *scene) {
+	s.setup.URL = "http://" + testenv.FreeAddress(s.t)
+	s.startWith("follow many keys")
+	s.awaitMessage("last")
+}
+
+func urlWithPasswordIsUnreachable(s *scene) {
+	s.setup.URL = "http://ann:secret@" + testenv.FreeAddress(s.t)
+	s.start()
+}
+
 func tokenFunctionFails(s *scene) { s.startWith("fail to get a token") }
 
 func clientIsClosed(s *scene) { s.startWith("close first") }

@@ -44,6 +44,11 @@ if (action === "sign out" || action === "have no login") {
 if (action === "report the start") {
   options.onState = ({ status }) => status === "live" && console.log("got started");
 }
+if (action === "follow many keys") {
+  for (let i = 0; i < 20; i++) client.subscribe(key + i, options);
+  let errors = 0;
+  client.connection.watch(({ error }) => error && ++errors === 4 && console.log("got last"));
+}
 if (action === "close first") client.close();
 
 if (action === "render") await renderPages();

@@ -7,8 +7,12 @@ import type { State } from "./live.js";
 /** An ordinary reconnect causes fewer errors: the lost connection, and an outdated token. */
 const lastingErrors = 3;
 
+/** The subscriptions of a connection share its errors, so one line reports all of them. */
+const loggedInterruptions = new WeakSet<GopushError>();
+
 export function warn(key: string, text: string): void {
-  console.warn(`gopush: ${key}: ${text}`);
+  // An error may name the node's URL, which may contain a proxy's password.
+  console.warn(`gopush: ${key}: ${text.replace(/:\/\/[^\s/]*@/g, "://***@")}`);
 }
 
 export function warnOfError(key: string, { temporary, code, message }: GopushError): void {
@@ -35,6 +39,8 @@ export function createStateLog(key: string): (state: State) => void {
     const maySoonPass = error.temporary && errors < lastingErrors;
     if (maySoonPass || loggedCodes.has(error.code)) return;
     loggedCodes.add(error.code);
+    if (loggedInterruptions.has(error)) return;
+    if (error.temporary) loggedInterruptions.add(error);
     warnOfError(key, error);
   };
 }

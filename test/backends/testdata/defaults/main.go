@@ -9,6 +9,8 @@ import (
 	"log"
 	"os"
 	"strings"
+	"sync"
+	"time"
 
 	"gopush/client"
 )
@@ -34,6 +36,9 @@ func main() {
 
 	cfg := client.Config{Addr: strings.Replace(setup.URL, "http", "ws", 1), Key: setup.Key, Token: setup.Token, After: setup.After}
 	switch setup.Action {
+	case "follow many keys":
+		followManyKeys(ctx, cfg)
+		return
 	case "report the start":
 		cfg.OnConnect = func(string) { fmt.Println("got started") }
 	case "acknowledge":
@@ -47,4 +52,26 @@ func main() {
 		return nil
 	})
 	fmt.Println("Subscribe returns:", err)
+}
+
+// followManyKeys returns when each of 20 subscriptions has failed twice.
+func followManyKeys(ctx context.Context, cfg client.Config) {
+	var wg sync.WaitGroup
+	for i := range 20 {
+		ctx, cancel := context.WithCancel(ctx)
+		cfg := cfg
+		cfg.Key += fmt.Sprint(i)
+		cfg.Backoff = func(attempt int) time.Duration {
+			if attempt > 0 {
+				cancel()
+			}
+			return 0
+		}
+		wg.Go(func() {
+			defer cancel()
+			client.Subscribe(ctx, cfg, func(client.Message) error { return nil })
+		})
+	}
+	wg.Wait()
+	fmt.Println("got last")
 }
