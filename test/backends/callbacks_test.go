@@ -97,6 +97,7 @@ func callbackCases() []callbackCase {
 
 		{"fetch.js", "onGap", gapAtStart, sampleGap},
 		{"fetch.js", "onRefused", keyIsRefused, sampleEnded + `.*token.*`},
+		{"fetch.js", "onRefused", keyIsInvalid, sampleEnded + `.*bad_key.*`},
 		{"fetch.js", "onRefused", tokenExpires, sampleEnded + `.*token.*`},
 		{"fetch.js", "onRefused", userIsBanned, sampleEnded + `disconnected`},
 		{"websocket.js", "onGap", gapAtStart, sampleGap},
