@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/namespace"
 )
 
 // A write costs far more CPU time than a further message in it. A busy key therefore gets cheaper
@@ -18,11 +19,23 @@ import (
 // intervalOf returns the least time from the start of the set's finished pass to the start of its
 // next one. The argument "elapsed" is the duration of the finished pass.
 func (fo *fanout) intervalOf(l *loop, set *subscriberSet, elapsed time.Duration) time.Duration {
-	if interval := fo.sendIntervalOf(l, set); interval > 0 {
-		return interval
+	policy := l.g.limits.Load().Namespaces.For(set.channel.Key())
+	interval := policy.SendInterval
+	if interval == 0 {
+		interval = elapsed + set.pauseAfterJoined(elapsed)
 	}
-	return elapsed + set.pauseAfterJoined(elapsed)
+
+	// Small passes end sooner than large ones. A price that changes often would thus take most of
+	// the time of a loop that lags, although only its newest value matters.
+	if policy.SlowConsumers == namespace.SlowLatest {
+		lag := fo.lag.At(set.pass.started.Sub(l.start) + elapsed)
+		interval = max(interval, min(lag, maxLagInterval))
+	}
+	return interval
 }
+
+// maxLagInterval limits the interval that a loop's lag causes.
+const maxLagInterval = 500 * time.Millisecond
 
 // sendIntervalOf returns the setting send_interval for the key or pattern of the set.
 func (fo *fanout) sendIntervalOf(l *loop, set *subscriberSet) time.Duration {

@@ -267,3 +267,27 @@ func TestNoIntervalBeginsWhileInputQueueIsFilling(t *testing.T) {
 		f.expectWritesAfter(0, 2)
 	})
 }
+
+func TestPriceWaitsLongerWhileTheLoopLags(t *testing.T) {
+	withInterval(t, []string{"price"}, func(f *intervalLoop) {
+		limits := testLimits()
+		limits.Namespaces = namespace.New(namespace.Defaults{}, namespace.Namespace{SlowConsumers: new(namespace.SlowLatest)})
+		f.loop.g.SetLimits(limits)
+		endless := new(fanoutPass)
+		f.loop.fanout.lag.Start(f.loop, endless)
+		time.Sleep(time.Second)
+
+		f.keys.post("price", false)
+		f.expectWritesAfter(0, 2)
+		f.keys.post("price", false)
+		f.expectWritesAfter(maxLagInterval-1, 2)
+		f.expectWritesAfter(1, 3)
+
+		f.loop.fanout.lag.Stop(f.loop, endless)
+		time.Sleep(2 * time.Second)
+		for writes := 4; writes < 6; writes++ {
+			f.keys.post("price", false)
+			f.expectWritesAfter(0, writes)
+		}
+	})
+}
