@@ -182,6 +182,10 @@ func roomAccountsForEachComment(t *testing.T, b *browser, r *testRoom) {
 	p.awaitField("#text", "See https://shop.example Half a thought")
 	p.expectValue("document.activeElement.id", "text")
 
+	p.commentInRoom(strings.Repeat("Too long. ", 80))
+	p.await(isShownIn("#outbox", "#outbox .refused small"))
+	p.click("Discard")
+
 	emoji := strings.Repeat("🔭", 200)
 	p.commentInRoom(emoji)
 	p.awaitList("#chat li", "Ada "+emoji)
@@ -231,8 +235,16 @@ func roomKeepsFocusAndAmount(t *testing.T, b *browser, r *testRoom) {
 	p.awaitText("#bid-result.refused", "Your bid of €150 is refused.")
 	p.expectValue(`getComputedStyle(document.querySelector("#bid-result")).color === getComputedStyle(document.body).color`, "false")
 
+	// The price settles a bid whose request has failed.
+	r.network.backend.Cut()
+	p.click("Bid €1,010")
+	p.awaitText("#bid-result", "is not confirmed")
+	r.network.backend.Release()
+	r.bid("Ben", 1020)
+	p.awaitList("#bid-result", "Your bid of €1,010 is not the highest.")
+
 	for i := range 20 {
-		r.bid([]string{"Ben", "Cleo"}[i%2], 2000+1000*i)
+		r.bid([]string{"Cleo", "Ben"}[i%2], 2000+1000*i)
 	}
 	p.resize(320, 640)
 	p.awaitList("#price", "€21,000")
@@ -254,6 +266,12 @@ func roomReportsGap(t *testing.T, b *browser, r *testRoom) {
 	p.awaitList("#price, #bids li, #gap:not([hidden])", "€140", "Ada €140", "Some earlier bids are no longer stored.")
 }
 
+// isShownIn returns an expression that is true if a scroller shows the top of an element.
+func isShownIn(scroller, element string) string {
+	return fmt.Sprintf(`((s, e) => e.top >= s.top - 1 && e.top < s.bottom - 10)
+		(...[%q, %q].map((selector) => document.querySelector(selector).getBoundingClientRect()))`, scroller, element)
+}
+
 func roomLeavesReaderAlone(t *testing.T, b *browser, r *testRoom) {
 	p := b.enterRoom(t, r.network.url, "Ada")
 	p.commentInRoom("Copy this: Z" + strings.Repeat("\u0301", 150))
@@ -264,6 +282,7 @@ func roomLeavesReaderAlone(t *testing.T, b *browser, r *testRoom) {
 	r.pushComments(2, 40)
 	p.awaitText("#comments li:last-child", "number 40")
 	p.expectValue("String(getSelection())", selected)
+	p.expectValue(isShownIn("#scroller", "#comments bdi"), "true")
 
 	const top = `Math.round(read.getBoundingClientRect().top)`
 	p.evaluate(`getSelection().removeAllRanges(); window.read = document.querySelector("#comments li:nth-child(10)"); read.scrollIntoView()`)
@@ -273,7 +292,7 @@ func roomLeavesReaderAlone(t *testing.T, b *browser, r *testRoom) {
 	p.expectValue("Math.abs("+top+" - "+before+") <= 2", "true")
 
 	// A repeated comment keeps its place.
-	p.evaluate(`document.querySelector("#scroller").scrollTop = 0`)
+	p.click("Show the newest")
 	r.pushComments(2, 2)
 	r.pushComments(70, 71)
 	p.awaitList("#comments li:is(:first-child, :last-child)", "Guest number 52", "Guest number 71")

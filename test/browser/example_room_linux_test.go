@@ -101,6 +101,7 @@ func TestRoomExampleStoresACommentOnceAfterAPause(t *testing.T) {
 		})
 		p.awaitList("#outbox li > *", "Once", "Sending…")
 		p.commentInRoom("Once")
+		p.awaitField("#text", "Once")
 		p.must(r.cmd.Process.Signal(syscall.SIGCONT))
 
 		p.commentInRoom("After")

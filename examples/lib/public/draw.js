@@ -69,12 +69,13 @@ export function isBeingRead(scroller) {
 }
 
 /**
- * Calls `change`. If the user has scrolled up, the first visible row stays where it is.
+ * Calls `change`. If `isHeld` is true, the first visible row stays where it is. By default, that is
+ * so if the user has scrolled up.
  * @param {HTMLElement} scroller
  * @param {() => void} change
  */
-export function keepPlace(scroller, change) {
-  const rows = isScrolledUp(scroller) ? [...scroller.querySelectorAll("li")] : [];
+export function keepPlace(scroller, change, isHeld = isScrolledUp(scroller)) {
+  const rows = isHeld ? [...scroller.querySelectorAll("li")] : [];
   const edge = scroller.getBoundingClientRect().top;
   const row = rows.find((row) => row.getBoundingClientRect().bottom > edge);
   const top = row?.getBoundingClientRect().top ?? 0;

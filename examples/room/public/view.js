@@ -31,7 +31,15 @@ function createRow({ user, text, isOwn }) {
 
 const raises = byID("raises").querySelectorAll("button");
 
-/** @type {{amount: number, state: "pending" | "placed" | "refused" | "unknown", refusal?: string} | undefined} */
+/**
+ * @typedef {object} OwnBid
+ * @property {number} amount
+ * @property {"pending" | "placed" | "refused" | "unknown" | "passed"} state
+ * @property {string} [refusal]
+ * @property {boolean} [hasLed] whether the user has been leading since the response
+ */
+
+/** @type {OwnBid | undefined} */
 let ownBid;
 
 /**
@@ -53,9 +61,7 @@ export function drawPrice({ user, amount }, age, isConnected) {
   drawText(byID("leader"), describeLeader(user, isOwn, isCurrent));
   drawText(byID("age"), age < Infinity ? `This price is ${seconds} s old.` : "Its age is unknown.");
 
-  // The price settles a bid whose response was lost, and outdates the news of a placed one.
-  if (ownBid?.state === "unknown" && isOwn && amount === ownBid.amount) ownBid.state = "placed";
-  if (ownBid?.state === "placed" && !isOwn) ownBid = undefined;
+  settleOwnBid(amount, isOwn);
   drawOwnBid();
 
   for (const button of raises) {
@@ -73,6 +79,20 @@ function describeLeader(user, isOwn, isCurrent) {
   return isCurrent ? `${user} is leading.` : `${user} was leading.`;
 }
 
+/**
+ * Lets the price settle a bid whose response was lost, and removes news that the price contradicts.
+ * @type {(price: number, isLeading: boolean) => void}
+ */
+function settleOwnBid(price, isLeading) {
+  if (!ownBid || ownBid.state === "pending") return;
+  if (ownBid.state === "unknown") {
+    if (price < ownBid.amount) return;
+    ownBid.state = isLeading && price === ownBid.amount ? "placed" : "passed";
+  }
+  ownBid.hasLed ||= isLeading || ownBid.state === "placed";
+  if (ownBid.hasLed && !isLeading) ownBid = undefined;
+}
+
 function drawOwnBid() {
   const bid = `Your bid of ${euros(ownBid?.amount ?? 0)}`;
   const texts = {
@@ -80,6 +100,7 @@ function drawOwnBid() {
     placed: `${bid} is placed.`,
     refused: `${bid} is refused. ${ownBid?.refusal}`,
     unknown: `${bid} is not confirmed. Watch the list of bids.`,
+    passed: `${bid} is not the highest.`,
   };
   byID("bid-result").className = ownBid?.state ?? "";
   drawText(byID("bid-result"), ownBid ? texts[ownBid.state] : "");
@@ -130,6 +151,13 @@ export function onDismiss(dismiss) {
 // The comments
 
 const input = /** @type {HTMLInputElement} */ (byID("text"));
+const scroller = byID("scroller");
+
+byID("newest").onclick = () => {
+  getSelection()?.removeAllRanges();
+  scroller.scrollTop = 0;
+};
+scroller.onscroll = () => (byID("newest").hidden = scroller.scrollTop > -5);
 
 /** @type {Comment[]} */
 let comments = [];
@@ -146,8 +174,9 @@ export function drawComments(newest) {
   // A crowd writes faster than a screen changes, so only the newest list is drawn.
   cancelAnimationFrame(frame);
   frame = requestAnimationFrame(() => {
-    if (!isBeingRead(byID("scroller"))) comments = newest;
-    keepPlace(byID("scroller"), () => drawList(byID("comments"), markOwn(comments), createRow));
+    const isHeld = isBeingRead(scroller);
+    if (!isHeld) comments = newest;
+    keepPlace(scroller, () => drawList(byID("comments"), markOwn(comments), createRow), isHeld);
     drawOutbox();
   });
 }
@@ -159,14 +188,30 @@ export function sendCommentsWith(given) {
   byID("write").onsubmit = (event) => {
     event.preventDefault();
     const text = input.value;
+    if (outbox.posts.some((post) => post.state === "pending" && post.text === text)) {
+      input.setCustomValidity("This comment is still being sent.");
+      return void input.reportValidity();
+    }
     input.value = "";
-    if (outbox.posts.some((post) => post.state === "pending" && post.text === text)) return;
     outbox.remove(({ state }) => state === "sent");
-    outbox.send(text).then(drawOutbox);
+    outbox.send(text).then((post) => {
+      input.setCustomValidity("");
+      drawOutbox();
+      if (post.state === "refused") scrollOutboxTo(post);
+    });
     drawOutbox();
-    byID("scroller").scrollTop = 0;
-    byID("outbox").scrollTop = byID("outbox").scrollHeight;
+    scrollOutboxTo(outbox.posts.at(-1));
+    scroller.scrollTop = 0;
   };
+  input.oninput = () => input.setCustomValidity("");
+}
+
+/** @param {Outbox["posts"][number] | undefined} post */
+function scrollOutboxTo(post) {
+  const list = byID("outbox");
+  const row = post && list.children[outbox.posts.indexOf(post)];
+  if (row)
+    list.scrollTop += row.getBoundingClientRect().bottom - list.getBoundingClientRect().bottom;
 }
 
 /** Draws the user's comments that the room's list has not shown. A slow link may skip them. */
