@@ -159,6 +159,12 @@ func PublicCommands() (names []string) {
 // IsPush reports whether the named command pushes a message, ignoring case. Such a command may
 // start while earlier commands of its connection are still in progress.
 func IsPush(name []byte) bool {
+	// Clients use these spellings, and bytes.EqualFold would take 4 % of a push's instructions.
+	switch string(name) {
+	case "XADD", "xadd", "PUBLISH", "publish":
+		return true
+	}
+
 	switch len(name) {
 	case len("xadd"):
 		return bytes.EqualFold(name, []byte("xadd"))
