@@ -423,7 +423,7 @@ groups:
           summary: '{{ $labels.instance }} does not use its new configuration'
           description: >-
             If "gopush top" says that the node needs a restart, restart it. Otherwise the new configuration has an error.
-            Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.
+            Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys, and not even those if the error is in an API key.
           manual: docs/operate/run.md#configure
 
   - name: gopush-cluster

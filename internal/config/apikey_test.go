@@ -103,6 +103,9 @@ func TestLimitsOfAnAPIKeyCannotBeLost(t *testing.T) {
 		{[]string{"--api-keys", limited, "--api-keys-push", "shop:" + serviceSecret}, "billing and shop have the same secret"},
 		{[]string{"--api-keys", limited + ",prefix=inbox:billing#"}, "a part of another one"},
 		{[]string{"--api-keys", "billing push secret=SECRET"}, "the API key billing: the secret has fewer than 8 bytes"},
+		{[]string{"--api-keys-file", writeFile(t, "keys", "\nbilling push secret=SECRET")}, "keys:2): the API key billing: the secret has fewer"},
+		{[]string{"--api-keys-file", writeFile(t, "keys", "ops:"+serviceSecret+"\n"+limited)}, "keys:2): the API keys billing and ops have the same"},
+		{[]string{"--api-keys-file", writeFile(t, "keys", limited+"\n"+limited+"2")}, "keys:2): the name billing is given twice"},
 		{[]string{"--api-keys", serviceSecret + " push secret=production"}, "seem to be swapped"},
 	} {
 		_, err := config.Load(tt.flags, nil)

@@ -27,6 +27,8 @@ type loader struct {
 	// referenced maps a setting's name to an environment variable, if the setting's whole value is
 	// a reference to that variable.
 	referenced map[string]string
+
+	apiKeyLines map[string]string // FILE:LINE of each API key from a file, by its name
 }
 
 // attach finds the flags of kong, the command-line parser, that are settings. It runs before

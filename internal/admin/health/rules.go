@@ -210,7 +210,7 @@ func configurationRules() []rule {
 		{
 			"reload_failed", 0,
 			atLevel(Warning, detectFailure("gopush_config_reload_failed", "The new configuration of {node} has an error and is not in use")),
-			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.`,
+			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys, and not even those if the error is in an API key.`,
 		}, {
 			"acme_fails", 0, atLevel(Warning, detectFailure("gopush_acme_failing", "{node} cannot obtain or renew its certificate")),
 			"Fix the cause. The node tries again within an hour, or at once after a restart.",
