@@ -110,9 +110,10 @@ func TestPasswordsOfOtherServersMayBePlaceholders(t *testing.T) {
 	}
 }
 
-// printedSecret matches a secret that a sample gives in TOML, JSON, a variable or a flag.
+// printedSecret matches a secret that a sample gives in TOML, JSON, a variable, a flag, or
+// an API key with its own rights.
 var printedSecret = regexp.MustCompile(
-	`(?:\b(?:hmac_|old_)?secret"? *[=:] *"([^"…\n]+)"|(?:_SECRET=|--[\w.-]*secret[ =]|(?:API_KEYS\w*=|--api-keys[\w-]* |api_keys\w* *= *\[?")\w+:)([\w<>-]+))`)
+	`(?:\b(?:hmac_|old_)?secret"? *[=:] *"([^"…\n]+)"|(?:_SECRET=| read secret=|--[\w.-]*secret[ =]|(?:API_KEYS\w*=|--api-keys[\w-]* |api_keys\w* *= *\[?")\w+:)([\w<>-]+))`)
 
 func TestSecretsOfSamplesAreRefused(t *testing.T) {
 	t.Parallel()
