@@ -70,9 +70,10 @@ SHORTENED := ./internal/store/pebble
 
 # packages returns the folders of the packages with tests that match the patterns $(1), and stops
 # make if a pattern names a missing folder. CHOSEN has those of PKG, and chosen keeps only those.
+# The pattern ./... skips the folder sdk; see go.mod.
 WITH_TESTS = {{if or .TestGoFiles .XTestGoFiles}}.{{slice .ImportPath (len .Module.Path)}}{{end}}
 packages   = $(or $(shell found=$$($(GO) list -find -f '$(WITH_TESTS)' $(1)) && echo $$found),$(error Found no packages with tests in $(1)))
-CHOSEN     = $(call packages,$(WITHIN))
+CHOSEN     = $(call packages,$(WITHIN) $(if $(filter ./...,$(WITHIN)),./sdk/js))
 chosen     = $(filter $(CHOSEN),$(call packages,$(1)))
 except     = $(filter-out $(call packages,$(1)),$(CHOSEN))
 

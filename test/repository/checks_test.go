@@ -3,7 +3,9 @@ package repository_test
 import (
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,6 +33,23 @@ func TestTestsListedForCIExist(t *testing.T) {
 			if parent, _, _ := strings.Cut(name, "/"); !declared[folder][parent] {
 				t.Errorf("test/ci.txt lists %s, which %s does not have", name, folder)
 			}
+		}
+	}
+}
+
+// The pattern ./... skips a package if go.mod ignores its folder, or if its tests need a tag.
+func TestChecksChooseEveryPackageWithTests(t *testing.T) {
+	t.Parallel()
+	testenv.File(t, "the git history", ".git")
+	chosen := strings.Fields(runRecipe(t, "echo $(CHOSEN)"))
+	files, err := exec.Command("git", "ls-files", "*_test.go",
+		":!*/testdata/*", ":!tools", ":!internal/testkit/fault").Output() // The last two have their own steps.
+	if err != nil {
+		t.Fatal(err)
+	}
+	for file := range strings.FieldsSeq(string(files)) {
+		if !slices.Contains(chosen, "./"+path.Dir(file)) {
+			t.Errorf("no step of the checks runs %s", file)
 		}
 	}
 }
