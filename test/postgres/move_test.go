@@ -34,7 +34,8 @@ func TestMoveToAnotherServer(t *testing.T) {
 	}{
 		"logical replication":                    {moveByReplication, false},
 		"logical replication of data from 0.3.0": {moveByReplication, true},
-		"pg_dump":                                {moveByDump, true},
+		"pg_dump":                                {moveByDump, false},
+		"pg_dump of data from 0.3.0":             {moveByDump, true},
 		"pg_upgrade":                             {moveByUpgrade, false},
 	} {
 		t.Run(name, func(t *testing.T) {
