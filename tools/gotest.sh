@@ -16,7 +16,8 @@ gotestsum=$(CGO_ENABLED=0 "${GO:-go}" tool -modfile=tools/go.mod -n gotestsum) |
 status=$?
 "$gotestsum" --format none --no-color --raw-command -- cat "$name.json" >"$name.txt"
 
-count() { grep -c "\"Action\":\"$1\",\"Package\":\"[^\"]*\",\"Test\"" "$name.json"; }
+# gotestsum has counted the failures, which include those of a build or a whole package.
+passed=$(grep -c '"Action":"pass","Package":"[^"]*","Test"' "$name.json")
 [ $status = 0 ] && result=PASS || result=FAIL
-echo "$result: $(count pass) passed, $(count fail) failed, $(count skip) skipped ($name.txt has the reasons)"
+echo "$result: $passed passed. Failed and skipped tests are listed in $name.txt."
 exit $status

@@ -61,8 +61,8 @@ func TestReportCountsTestsAndKeepsTheirStatus(t *testing.T) {
 	for _, tt := range []struct {
 		mode, wantEnd, wantInFile string
 	}{
-		{testenv.Quick, "PASS: 1 passed, 0 failed, 2 skipped", "left out: needs no-such-program"},
-		{testenv.All, "FAIL: 2 passed, 1 failed, 0 skipped", "this test needs no-such-program"},
+		{testenv.Quick, "PASS: 1 passed.", "left out: needs no-such-program"},
+		{testenv.All, "FAIL: 2 passed.", "this test needs no-such-program"},
 	} {
 		name := filepath.Join(t.TempDir(), "report")
 		cmd := exec.Command("sh", "tools/gotest.sh", name, "go", "test", "-json", "-vet=off", "-run", "Quick|Slow|Missing", sample)
