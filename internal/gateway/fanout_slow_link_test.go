@@ -141,3 +141,26 @@ func TestUnansweredPingIsRepeated(t *testing.T) {
 		}
 	}
 }
+
+func TestLoopThatLagsPingsAFastLinkRarely(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		link link
+		want bool
+	}{
+		{link{written: maxPassBytes}, false},
+		{link{written: laggingPingedBytes}, true},
+		{link{written: minPingedBytes, slowUntil: time.Hour}, true},
+	} {
+		f := newRedisLoop(t)
+		c := f.dialWith(plainProtocol{})
+		c.flags |= isWebSocket
+		f.peers.SetOrigin(c, origin{hasProxyHeader: true})
+		f.fanout.lag.Start(f.loop, new(fanoutPass))
+		tt.link.ping(f.loop, c, time.Since(f.start)+minLag)
+		f.turn()
+		if isPinged := f.got[c.fd].Len() > 0; isPinged != tt.want {
+			t.Errorf("%+v: the client got a ping: %t, want %t", tt.link, isPinged, tt.want)
+		}
+	}
+}
