@@ -60,7 +60,7 @@ func (a *auction) serveToken(w http.ResponseWriter, _ *http.Request, user string
 }
 
 type comment struct {
-	ID    int    `json:"id"` // rises with each comment
+	ID    int    `json:"id"`
 	User  string `json:"user"`
 	Nonce string `json:"nonce"` // is the same in each attempt of a page to send the comment
 	Text  string `json:"text"`

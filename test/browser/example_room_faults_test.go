@@ -70,6 +70,7 @@ func TestRoomExampleTellsTheTruth(t *testing.T) {
 		"bids":          roomKeepsFocusAndAmount,
 		"reader":        roomLeavesReaderAlone,
 		"gap":           roomReportsGap,
+		"two clocks":    roomWithClocksThatDisagree,
 	} {
 		t.Run(name, func(t *testing.T) {
 			forEachBrowser(t, func(t *testing.T, b *browser) { test(t, b, newTestRoom(t, program)) })
@@ -126,6 +127,16 @@ func roomShowsTrueAge(delay func(n int32) time.Duration) func(*testing.T, *brows
 		p.awaitList(".current #price, #notice", "", "€132")
 		p.expectNoErrors()
 	}
+}
+
+// The price comes from a process whose clock is ahead of the one that tells the time.
+func roomWithClocksThatDisagree(t *testing.T, b *browser, r *testRoom) {
+	p := b.enterRoom(t, r.network.url, "")
+	mustSend(t, "POST", r.admin+"/v1/push/bids:1", fmt.Sprintf(`{"user":"Ben","amount":130,"time":%d}`, time.Now().Add(time.Hour).UnixMilli()))
+	p.awaitList("#price", "€130")
+	r.network.node.Hold()
+	p.awaitList(".stale #leader", "Ben was leading.")
+	p.await(`document.querySelector("#age").textContent.match(/[\d.]+(?= s)/) > 5`)
 }
 
 func roomWithDeadNode(t *testing.T, b *browser, r *testRoom) {
@@ -190,11 +201,16 @@ func roomAccountsForEachComment(t *testing.T, b *browser, r *testRoom) {
 	p.commentInRoom(emoji)
 	p.awaitList("#chat li", "Ada "+emoji)
 
-	// The room's list skips the sender's own comment.
+	// The room's list skips the sender's own comment, because it already has that comment's ID.
+	r.pushComments(2, 2)
 	r.pushComments(100, 119)
 	p.awaitText("#comments li:last-child", "number 119")
 	p.commentInRoom("Skipped")
 	p.awaitList("#outbox li > *", "Skipped", "Sent")
+
+	// After a retry, a comment arrives behind many with higher IDs.
+	p.commentInRoom("Late")
+	p.awaitList("#comments li:last-child", "Ada Late")
 	p.expectNoErrors()
 }
 

@@ -55,7 +55,7 @@ export class Outbox {
       } catch (cause) {
         const error = /** @type {import("gopush").GopushError} */ (cause);
         // The code "closed" means that the user has just signed in, or has gone offline.
-        if (error.temporary || error.code === "closed") await sleep(1000);
+        if (error.temporary || error.code === "closed") await sleep(1000 + 1000 * Math.random());
         else Object.assign(post, { state: "refused", error });
       }
     }

@@ -33,7 +33,7 @@ const comments = gopush.follow("comments:1", {
   load: () => getJSON("/comments"),
   /** @type {(list: view.Comment[], message: { data: view.Comment }) => view.Comment[]} */
   reduce: (list, { data }) =>
-    [...list.filter(({ id }) => id !== data.id), data].sort((a, b) => a.id - b.id).slice(-20),
+    list.some(({ id }) => id === data.id) ? list : [...list, data].slice(-1000),
 });
 comments.watch(({ data }) => data && view.drawComments(data));
 showProblemsOf(comments);
@@ -60,11 +60,14 @@ view.onBid(async (amount) => {
 });
 
 let price = { user: "", amount: 0, time: 0 };
+let learnedAt = 0;
 
 /** @param {view.Bid} bid */
 function learnPrice(bid) {
   const isNewer = bid.amount === price.amount ? bid.time > price.time : bid.amount > price.amount;
-  if (isNewer) price = bid;
+  if (!isNewer) return;
+  price = bid;
+  learnedAt = performance.now();
   drawPrice();
 }
 
@@ -77,8 +80,9 @@ gopush.subscribe("price:1", {
 
 const backendTime = followClock(() => getJSON("/time"));
 function drawPrice() {
-  const isConnected = !gopush.connection.state.error;
-  if (price.time) view.drawPrice(price, backendTime() - price.time, isConnected);
+  // Even if the backend's clocks disagree, the price is at least as old as its arrival.
+  const age = Math.max(backendTime() - price.time, performance.now() - learnedAt);
+  if (price.time) view.drawPrice(price, age, !gopush.connection.state.error);
 }
 setInterval(drawPrice, 100);
 

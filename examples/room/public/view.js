@@ -12,8 +12,6 @@ import { session } from "./session.js";
 
 /** The milliseconds from which the page warns that its price is old. */
 const staleAge = 5000;
-/** The most comments that the page keeps while its user reads earlier ones. */
-const maxComments = 1000;
 
 /** @param {number} amount */
 const euros = (amount) => `€${amount.toLocaleString("en")}`;
@@ -56,7 +54,7 @@ export function drawPrice({ user, amount }, age, isConnected) {
   document.body.classList.toggle("leading", isOwn);
   setNotice("price", isOld ? "This page may be out of date." : "");
 
-  const seconds = (Math.max(age, 0) / 1000).toFixed(1);
+  const seconds = (age / 1000).toFixed(1);
   drawText(byID("price"), euros(amount));
   drawText(byID("leader"), describeLeader(user, isOwn, isCurrent));
   drawText(byID("age"), age < Infinity ? `This price is ${seconds} s old.` : "Its age is unknown.");
@@ -160,23 +158,25 @@ byID("newest").onclick = () => {
 scroller.onscroll = () => (byID("newest").hidden = scroller.scrollTop > -5);
 
 /** @type {Comment[]} */
-let comments = [];
+let shown = [];
 /** @type {Outbox} */
 let outbox;
 let frame = 0;
 
-/** @param {Comment[]} newest oldest first */
-export function drawComments(newest) {
-  const earlier = comments.filter(({ id }) => id < newest[0]?.id);
-  comments = [...earlier, ...newest].slice(-maxComments);
-  outbox.remove(({ nonce }) => newest.some((comment) => comment.nonce === nonce));
+/**
+ * Draws the last 20 comments. While the user is reading, the earlier rows stay too.
+ * @param {Comment[]} comments oldest first
+ */
+export function drawComments(comments) {
+  outbox.remove(({ nonce }) => comments.some((comment) => comment.nonce === nonce));
 
   // A crowd writes faster than a screen changes, so only the newest list is drawn.
   cancelAnimationFrame(frame);
   frame = requestAnimationFrame(() => {
     const isHeld = isBeingRead(scroller);
-    if (!isHeld) comments = newest;
-    keepPlace(scroller, () => drawList(byID("comments"), markOwn(comments), createRow), isHeld);
+    const first = comments.findIndex(({ id }) => id === shown[0]?.id);
+    shown = comments.slice(isHeld ? Math.max(first, 0) : -20);
+    keepPlace(scroller, () => drawList(byID("comments"), markOwn(shown), createRow), isHeld);
     drawOutbox();
   });
 }
