@@ -250,10 +250,7 @@ func TestAnswerExampleKeepsTheQuestion(t *testing.T) {
 	inFirstBrowser(t, func(t *testing.T, b *browser) {
 		model := newMockModel(t)
 		url := startExample(t, "answer", model.variables()...)
-		session := b.browse(t, url).evaluate(`fetch("/api/chat", {
-			method: "POST", headers: { "Content-Type": "application/json" }, body: '{"chat":"1"}',
-		}).then((response) => response.text())`)
-		network := newExampleNetwork(t, url, session)
+		network := newAnswerNetwork(t, b, url)
 		p := b.browse(t, network.url)
 		p.await(`document.body.classList.contains("ready")`)
 
@@ -299,11 +296,20 @@ func TestAnswerExampleKeepsTheQuestion(t *testing.T) {
 	})
 }
 
+// newAnswerNetwork puts proxies in front of the example at url.
+func newAnswerNetwork(t *testing.T, b *browser, url string) *exampleNetwork {
+	t.Helper()
+	return newExampleNetwork(t, url, b.browse(t, url).evaluate(`fetch("/api/chat", {
+		method: "POST", headers: { "Content-Type": "application/json" }, body: '{"chat":"1"}',
+	}).then((response) => response.text())`))
+}
+
 func TestAnswerExampleLeavesItsReaderAlone(t *testing.T) {
 	testenv.Slow(t)
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		model := newMockModel(t)
-		p := b.browse(t, startExample(t, "answer", append(model.variables(), "MODEL_NAME="+strings.Repeat("counter_", 12))...))
+		url := startExample(t, "answer", append(model.variables(), "MODEL_NAME="+strings.Repeat("counter_", 12))...)
+		p := b.browse(t, newAnswerNetwork(t, b, url).slowDown())
 		p.resize(360, 640)
 		p.ask("Count")
 		p.awaitText(".answer", "1 2 3 ")

@@ -235,13 +235,20 @@ func TestBoardExampleActsOnlyAsTheUserInItsHeader(t *testing.T) {
 	})
 }
 
+// startSlowBoard starts the example behind a slow link, and returns the URL of its page.
+func startSlowBoard(t *testing.T, flags ...string) string {
+	public := testenv.FreeAddress(t)
+	_, addr := startBoard(t, t.TempDir(), public, flags...)
+	return newExampleNetwork(t, "http://"+addr, `"url":"http://`+public+`"`).slowDown()
+}
+
 func TestBoardExampleResumesAfterASignIn(t *testing.T) {
 	inFirstBrowser(t, func(t *testing.T, b *browser) {
-		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t))
-		first := b.browse(t, "http://"+addr)
+		url := startSlowBoard(t)
+		first := b.browse(t, url)
 		first.signInToBoard("Ada")
 		second := first.newSibling()
-		second.navigate("http://" + addr)
+		second.navigate(url)
 
 		// The text is either sent, or stays in its field.
 		for _, c := range []struct{ button, counts, field string }{{"Send", "1|0", ""}, {"Cheer", "1|1", "Still me"}} {
@@ -265,8 +272,7 @@ func TestBoardExampleResumesAfterASignIn(t *testing.T) {
 func TestBoardExampleCancelsOnlyTheExportThatItShows(t *testing.T) {
 	testenv.Slow(t)
 	forEachBrowser(t, func(t *testing.T, b *browser) {
-		_, addr := startBoard(t, t.TempDir(), testenv.FreeAddress(t), "-export", "15s")
-		p := b.browse(t, "http://"+addr)
+		p := b.browse(t, startSlowBoard(t, "-export", "15s"))
 		p.signInToBoard("Ada")
 		p.focusPage()
 		p.pressOn("#export button")

@@ -181,7 +181,8 @@ func TestChatExampleLeavesItsReaderAlone(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		url := startExample(t, "chat", "GOPUSH_CLIENT_PUBLISH_RATE=0")
 		longName := strings.Repeat("W", 30)
-		ada, other := b.signInToChat(t, url, "Ada"), b.signInToChat(t, url, longName)
+		slowURL := behindSlowLink(t, url)
+		ada, other := b.signInToChat(t, slowURL, "Ada"), b.signInToChat(t, url, longName)
 
 		other.say("Copy this.")
 		selected := ada.selectText("#messages p", 4)
@@ -205,7 +206,7 @@ func TestChatExampleLeavesItsReaderAlone(t *testing.T) {
 			other.flood(10)
 		}
 		other.evaluate(`location.hash = "general"`)
-		ada.navigate(url)
+		ada.navigate(slowURL)
 		ada.resize(360, 640)
 		ada.awaitList("#rooms .badge", "10", "10")
 		ada.focusPage()

@@ -153,21 +153,22 @@ func TestInboxExampleSendsOnceForADoubleClick(t *testing.T) {
 
 func TestInboxExampleCountsEachLike(t *testing.T) {
 	inFirstBrowser(t, func(t *testing.T, b *browser) {
-		p := b.browse(t, startExample(t, "inbox"))
+		p := b.browse(t, behindSlowLink(t, startExample(t, "inbox")))
 		p.awaitInbox("phone", "0", "“The teapot holds 2 cups.”")
+
+		// The list of receipts is read twice a second.
+		const reads = `performance.getEntriesByName(location.origin + "/api/report").length`
+		p.awaitList("#receipts small", "has read everything", "has everything", "has everything")
+		selected := p.selectText("#receipts li:last-child span", 3)
+		p.await(reads + " >= 2 + " + p.evaluate(reads))
+		p.expectValue("String(getSelection())", selected)
+
 		p.moveTo("Like her review")
 		like := p.spotOf(`document.querySelector("#like")`)
 		for n := range 5 {
 			like.click(n + 1)
 		}
 		p.await(inboxFrame("phone") + `.body.innerText.includes("5 people like")`)
-
-		// The list of receipts is read twice a second.
-		p.awaitList("#receipts small", "has read everything", "has everything", "has everything")
-		selected := p.selectText("#receipts li:last-child span", 3)
-		p.evaluate(`document.querySelector("#send").click()`)
-		p.awaitText("#receipts", "has not read 1")
-		p.expectValue("String(getSelection())", selected)
 	})
 }
 

@@ -29,8 +29,7 @@ func newTestRoom(t *testing.T, program string) *testRoom {
 	r := &testRoom{t: t, cmd: exec.Command(program), url: "http://" + addr, admin: "http://" + admin}
 	startRoom(t, r.cmd, addr, "GOPUSH_PUBLIC="+testenv.FreeAddress(t), "GOPUSH_ADMIN="+admin)
 	r.network = newExampleNetwork(t, r.url, testkit.DoHTTP(t, "GET", r.url+"/config", "").Body)
-	r.network.backend.SetDelay(100 * time.Millisecond)
-	r.network.node.SetDelay(100 * time.Millisecond)
+	r.network.slowDown()
 	return r
 }
 

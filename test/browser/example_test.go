@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"gopush/internal/testkit"
 	"gopush/internal/testkit/testenv"
@@ -57,6 +58,10 @@ func newExampleNetwork(t *testing.T, backendURL, session string) *exampleNetwork
 
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(backendURL, "http://")})
 	proxy.ModifyResponse = func(response *http.Response) error {
+		isLive := response.StatusCode == http.StatusSwitchingProtocols || strings.HasPrefix(response.Header.Get("Content-Type"), "text/event-stream")
+		if isLive {
+			return nil
+		}
 		defer response.Body.Close()
 		body, err := io.ReadAll(response.Body)
 		response.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(nodeAddr), []byte(node.Addr()))))
@@ -65,6 +70,19 @@ func newExampleNetwork(t *testing.T, backendURL, session string) *exampleNetwork
 	}
 	backend := testkit.NewFaultProxy(t, strings.TrimPrefix(serveHandler(t, proxy), "http://"))
 	return &exampleNetwork{"http://" + backend.Addr(), backend, node}
+}
+
+// slowDown delays both links, and returns the URL of the page.
+func (n *exampleNetwork) slowDown() string {
+	n.backend.SetDelay(100 * time.Millisecond)
+	n.node.SetDelay(100 * time.Millisecond)
+	return n.url
+}
+
+// behindSlowLink returns the URL of the chat's or the inbox's page on a slow link.
+func behindSlowLink(t *testing.T, backendURL string) string {
+	t.Helper()
+	return newExampleNetwork(t, backendURL, testkit.DoHTTP(t, "GET", backendURL+"/api/session", "").Body).slowDown()
 }
 
 // inFirstBrowser runs a slow test in Chromium only.
