@@ -87,6 +87,15 @@ func (m *Metrics) rate(window time.Duration, names ...string) (sum float64) {
 	return sum
 }
 
+// lowest returns the lowest value of a metric during the given window of time.
+func (m *Metrics) lowest(name string, window time.Duration) float64 {
+	lowest := m.Value(name)
+	for _, p := range m.seriesFor(name, window/30, window).since(m.now.Add(-window)) {
+		lowest = min(lowest, p.value)
+	}
+	return lowest
+}
+
 // predict returns the value that a metric is expected to have in the future, after the duration
 // given by the argument "ahead". It uses linear regression over the given window of past values,
 // like predict_linear in Prometheus.

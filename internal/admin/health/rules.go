@@ -397,9 +397,10 @@ func detectFailure(metric, sentence string) func(*Metrics) string {
 	}
 }
 
-// detectWebhookLag leaves a webhook that fails to the rule webhook_fails.
+// detectWebhookLag leaves a webhook that fails all the time to the rule webhook_fails.
 func detectWebhookLag(m *Metrics) string {
-	if lag := m.Value("gopush_webhook_lag_seconds"); lag > 60 && m.Value("gopush_webhook_failing") != 1 {
+	alwaysFails := m.lowest("gopush_webhook_failing", 5*time.Minute) == 1
+	if m.Value("gopush_webhook_lag_seconds") > 60 && !alwaysFails {
 		return "The webhook gets the events of {node} more than a minute late."
 	}
 	return ""
