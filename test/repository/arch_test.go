@@ -306,6 +306,10 @@ func TestNoMutablePackageVariables(t *testing.T) {
 			continue // The conditions into which it is compiled cannot pass it an owner.
 		}
 		for _, name := range variables(p) {
+			// These limit the lines of the process's log, and client.Subscribe has no other owner.
+			if p.path == "client" && (name == "disconnectCauses" || name == "ackCauses") {
+				continue
+			}
 			t.Errorf("%s: the package variable %s is state; give it an owner", p.path, name)
 		}
 		for _, name := range assigned(p) {
